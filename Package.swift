@@ -32,12 +32,15 @@ let groups: [String: [String]] = [
         "AccessControl", "AntiEntropy", "Backups", "Commands", "Engine", "Jobs", "Replication",
         "Sessions",
     ],
-    "Node": ["Admin", "Platform", "Scripting", "Server", "Settings", "Storage", "TLS"],
+    "Node": [
+        "Admin", "BackupStore", "Platform", "Scripting", "Server", "Settings", "Storage", "TLS",
+    ],
     "Client": ["MartletClient", "MartletClientFoundation"],
     "Simulation": ["Histories", "Simulator"],
     "Programs": ["martlet", "martlet-bench", "martlet-dump", "martlet-sim", "martletctl"],
     "C": [
-        "CCrypto", "CLinux", "CLua", "CMicroHTTPD", "CRocksDB", "CRocksDBEvents", "CUV", "CXXHash",
+        "CCrypto", "CCurl", "CLinux", "CLua", "CMicroHTTPD", "CRocksDB", "CRocksDBEvents", "CUV",
+        "CXXHash",
         "CZlib",
     ],
 ]
@@ -182,6 +185,7 @@ let package = Package(
             linkerSettings: rocksDB.map { .linkedLibrary($0) }),
         // The sandbox around Lua, which cannot be Swift: Lua raises errors with longjmp.
         .target(name: module("CLua"), path: sources("CLua"), linkerSettings: lua),
+        .target(name: module("CCurl"), path: sources("CCurl")),
         system("CLinux", package: "libc6-dev"),
         system("CUV", pkgConfig: "libuv", package: "libuv1-dev"),
         system("CXXHash", pkgConfig: "libxxhash", package: "libxxhash-dev"),
@@ -258,10 +262,14 @@ let package = Package(
         library("Platform", ["CCrypto", "CLinux", "CUV", "Essentials", "TLS"]),
         library("Storage", ["CLinux", "CRocksDB", "CRocksDBEvents", "Essentials", "Records"]),
         library("Scripting", ["CLua", "Essentials", "RESP", "ScriptInterface"]),
+        library("BackupStore", ["Backups", "CCurl", "Essentials", "Platform", "Storage"]),
         library("Logging", ["Essentials", "Platform"]),
         library(
             "Settings",
-            ["Commands", "Essentials", "Logging", "MartletBuild", "Placement", "Platform"]),
+            [
+                "Backups", "Commands", "Essentials", "Logging", "MartletBuild", "Placement",
+                "Platform",
+            ]),
         library(
             "Admin",
             [
@@ -275,7 +283,8 @@ let package = Package(
         library(
             "Server",
             [
-                "AccessControl", "Admin", "AntiEntropy", "Backups", "Causality", "Commands",
+                "AccessControl", "Admin", "AntiEntropy", "BackupStore", "Backups", "Causality",
+                "Commands",
                 "Consensus", "ControlPlane", "Engine", "Essentials", "HashSlots", "Hashing", "Jobs",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
                 "Platform", "RESP", "Records", "ScriptInterface", "Scripting", "Sessions",

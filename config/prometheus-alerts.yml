@@ -204,6 +204,15 @@ groups:
         annotations:
           summary: "Nodes of {{ $labels.job }} have run different builds for a day"
           description: Finish the upgrade or roll it back.
+      - alert: MartletBackupOverdue
+        expr: >-
+          max by (job) (martlet_backup_period_seconds) > 0 unless
+          min by (job) (martlet_backup_age_seconds) <= 2 * max by (job) (martlet_backup_period_seconds)
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has no backup from the last two backup periods"
+          description: The nodes log why a scheduled backup has failed.
       - alert: MartletCertificateExpiring
         expr: martlet_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
         labels: {severity: warning}

@@ -322,6 +322,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case publishesOwnExpiry
     /// The home drops its own copy of an evicted key, and replicates no deletion.
     case evictsLocally
+    /// A backup does not wait for transactions that are committing.
+    case cutsDuringCommits
     /// Eviction takes keys that are outside its bound.
     case evictsOtherKeys
     /// A purge does not wait for a transaction that may extend an expired key's TTL.

@@ -28,8 +28,6 @@ struct martlet_backups_t {
 namespace {
 
 constexpr uint64_t kStepBytes = 64 << 10;
-// The least that RocksDB accepts: a running node has few descriptors to spare.
-constexpr int kScanFilesMax = 20;
 
 char *Told(const rocksdb::Status &status) {
   return status.ok() ? nullptr : strdup(status.ToString().c_str());
@@ -91,12 +89,6 @@ char *martlet_backups_add(martlet_backups_t *backups, void *database, const char
   return Told(status);
 }
 
-char *martlet_backups_keep(martlet_backups_t *backups, uint32_t count) {
-  const rocksdb::Status status = backups->writer->PurgeOldBackups(count);
-  backups->Look();
-  return Told(status);
-}
-
 char *martlet_backups_remove(martlet_backups_t *backups, uint32_t number) {
   rocksdb::Status status = backups->writer->DeleteBackup(number);
   // Files without a meta file are garbage to RocksDB.
@@ -115,44 +107,6 @@ char *martlet_backups_files(const martlet_backups_t *backups, uint32_t number, v
   const rocksdb::Status status =
       backups->engine().GetBackupInfo(number, &info, /*include_file_details=*/true);
   for (const auto &file : info.file_details) visit(context, file.relative_filename.c_str());
-  return Told(status);
-}
-
-char *martlet_backups_scan(const martlet_backups_t *backups, uint32_t number, void *context,
-                           int (*visit)(void *context, const char *family, const char *key,
-                                        size_t key_size, const char *value, size_t value_size)) {
-  rocksdb::BackupInfo info;
-  rocksdb::Status status =
-      backups->engine().GetBackupInfo(number, &info, /*include_file_details=*/true);
-  if (!status.ok()) return Told(status);
-  rocksdb::DBOptions options;
-  options.env = info.env_for_open.get();
-  options.max_open_files = kScanFilesMax;
-  options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
-  std::vector<std::string> names;
-  status = rocksdb::DB::ListColumnFamilies(options, info.name_for_open, &names);
-  if (!status.ok()) return Told(status);
-  std::vector<rocksdb::ColumnFamilyDescriptor> families;
-  for (const auto &name : names) families.emplace_back(name, rocksdb::ColumnFamilyOptions());
-  std::vector<rocksdb::ColumnFamilyHandle *> handles;
-  rocksdb::DB *opened = nullptr;
-  status = rocksdb::DB::OpenForReadOnly(options, info.name_for_open, families, &handles, &opened);
-  if (!status.ok()) return Told(status);
-  const std::unique_ptr<rocksdb::DB> database(opened);
-  rocksdb::ReadOptions reading;
-  reading.fill_cache = false;
-  bool goes_on = true;
-  for (size_t index = 0; goes_on && status.ok() && index < handles.size(); index++) {
-    const std::unique_ptr<rocksdb::Iterator> records(
-        database->NewIterator(reading, handles[index]));
-    for (records->SeekToFirst(); goes_on && records->Valid(); records->Next()) {
-      const rocksdb::Slice key = records->key(), value = records->value();
-      goes_on =
-          visit(context, names[index].c_str(), key.data(), key.size(), value.data(), value.size());
-    }
-    status = records->status();
-  }
-  for (auto *handle : handles) database->DestroyColumnFamilyHandle(handle).PermitUncheckedError();
   return Told(status);
 }
 

@@ -313,6 +313,11 @@ rocksdb::Env *martlet::GuardedEnv() {
   return env;
 }
 
+std::unique_ptr<rocksdb::FSRandomAccessFile> martlet::Guarded(
+    std::unique_ptr<rocksdb::FSRandomAccessFile> file, const std::string &path, uint64_t size) {
+  return std::make_unique<GuardedTable>(std::move(file), path, size);
+}
+
 void martlet_options_guard_files(void *options, int is_lenient) {
   // `rocksdb_options_t` is a struct of one member, the options (db/c.cc).
   static_cast<rocksdb::Options *>(options)->env = is_lenient ? LenientEnv() : martlet::GuardedEnv();

@@ -4,11 +4,16 @@
 #define MARTLET_ROCKSDB_FILES_HH
 
 #include <rocksdb/env.h>
+#include <rocksdb/file_system.h>
 
 namespace martlet {
 
 // The environment for everything that opens SST files.
 rocksdb::Env *GuardedEnv();
+
+// The same checks for an SST file of another file system.
+std::unique_ptr<rocksdb::FSRandomAccessFile> Guarded(
+    std::unique_ptr<rocksdb::FSRandomAccessFile> file, const std::string &path, uint64_t size);
 
 }  // namespace martlet
 

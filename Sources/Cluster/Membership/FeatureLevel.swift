@@ -40,6 +40,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let nodeRequests = fourth
     /// `SizeBound` in the topology, its messages, and the eviction index.
     public static let sizeBounds = fourth
+    /// Backups of one instant, in chunks, and restores into a running cluster.
+    public static let consistentBackups = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

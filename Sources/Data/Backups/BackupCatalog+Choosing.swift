@@ -25,7 +25,7 @@ extension BackupCatalog {
     public func chooseForCluster(
         named name: String?, isLenient: Bool = false
     ) throws(BackupRefusal) -> BackupChoice {
-        guard let set = sets.last(where: { name == nil || $0.name == name }) else {
+        guard let set = sets.last(where: selector(name)) else {
             throw Self.absence(of: name)
         }
         let parts = set.intactParts
@@ -49,12 +49,21 @@ extension BackupCatalog {
         guard let node = own.compactMap(\.note).last?.node ?? BackupPart.node(ofFolder: folder)
         else { throw Self.absence(of: name) }
         let cluster = own.compactMap(\.note).last?.cluster
+        // Its own newest backup is of another instant than the one that the others would take.
+        if let set = sets.last(where: selector(name)), set.note?.cut != nil,
+            set.note?.cluster == cluster, !set.members.contains(node)
+        {
+            throw BackupRefusal(
+                reason: "\(set.title) was made without node \(node): restore it as a new cluster"
+                    + alternative(to: set.name, in: folder), isPartlyRestorable: false)
+        }
+        let isSelected = selector(name)
         let newest = sets.last { set in
             // A copy under another name is expected to lag behind the member's own folder.
             let isOwed =
                 folder == BackupPart.folder(ofNode: node) && set.note != nil
                 && set.note?.cluster == cluster && set.members.contains(node)
-            return (set.number(in: folder) != nil || isOwed) && (name == nil || set.name == name)
+            return (set.number(in: folder) != nil || isOwed) && isSelected(set)
         }
         guard let set = newest else { throw Self.absence(of: name) }
         let part = set.found.first { $0.folder == folder }
@@ -82,7 +91,7 @@ extension BackupCatalog {
     /// - Parameter folder: if given, only the part in this folder has to be intact.
     public func alternative(to name: String?, in folder: String? = nil) -> String {
         let other = sets.last { set in
-            guard set.name != name else { return false }
+            guard set.name != name, !set.isPending else { return false }
             guard let folder else { return set.defect == nil }
             return set.found.contains { $0.folder == folder && $0.damage == nil }
         }
@@ -90,9 +99,20 @@ extension BackupCatalog {
         return "; the newest other complete backup is '\(other)', which is used only if named"
     }
 
+    /// Accepts the backups of that name, or from that time or before.
+    private func selector(_ name: String?) -> (BackupSet) -> Bool {
+        guard let name else { return { !$0.isPending } }
+        guard let time = BackupTime.seconds(in: name) else {
+            return { !$0.isPending && $0.name == name }
+        }
+        return { !$0.isPending && $0.time <= time }
+    }
+
     private static func absence(of name: String?) -> BackupRefusal {
         BackupRefusal(
-            reason: name.map { "it has no backup '\($0)'" } ?? "it holds no backup",
+            reason: name.map {
+                "it has no backup \(BackupTime.seconds(in: $0) == nil ? "" : "up to ")'\($0)'"
+            } ?? "it holds no backup",
             isPartlyRestorable: false)
     }
 

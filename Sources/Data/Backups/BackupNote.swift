@@ -17,6 +17,8 @@ public struct BackupNote: Equatable, Sendable {
     public var epoch: UInt64
     /// The members whose backups belong together.
     public var members: [Int]
+    /// Identifies the instant that all parts show; nil if each member has chosen its own.
+    public var cut: Int?
 
     public init(name: String, cluster: String, node: Int, epoch: UInt64, members: [Int]) {
         self.name = name
@@ -41,17 +43,19 @@ public struct BackupNote: Equatable, Sendable {
         self.init(
             name: name, cluster: cluster, node: node, epoch: epoch,
             members: (json["members"]?.elements ?? []).compactMap(\.integer))
+        cut = json["cut"]?.integer
     }
 
     public var json: JSON {
-        [
+        let common: JSON = [
             "version": .integer(Self.version), "name": .string(name), "cluster": .string(cluster),
             "node": .integer(node), "epoch": .exact(epoch),
             "members": .array(members.map(JSON.integer)),
         ]
+        return .object(common.members + (cut.map { [JSON.Member("cut", .integer($0))] } ?? []))
     }
 
     func isOfSameSet(as other: BackupNote) -> Bool {
-        epoch == other.epoch && name == other.name && cluster == other.cluster
+        epoch == other.epoch && name == other.name && cluster == other.cluster && cut == other.cut
     }
 }

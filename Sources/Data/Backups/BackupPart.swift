@@ -17,6 +17,8 @@ public struct BackupPart: Equatable, Sendable {
     public var bytes: Int
     /// Why it cannot be restored, as far as is known without reading its files.
     public var damage: String?
+    /// Whether its member was never told that all other parts are stored.
+    public var isPending = false
 
     public init(
         folder: String, number: Int, time: Int, note: BackupNote?, files: Int = 0, bytes: Int = 0,
@@ -49,7 +51,7 @@ extension BackupPart {
         [
             "folder": .string(folder), "number": .integer(number), "time": .integer(time),
             "note": note?.json ?? .null, "files": .integer(files), "bytes": .integer(bytes),
-            "damage": damage.map(JSON.string) ?? .null,
+            "damage": damage.map(JSON.string) ?? .null, "pending": .bool(isPending),
         ]
     }
 
@@ -61,5 +63,6 @@ extension BackupPart {
             folder: folder, number: number, time: time,
             note: json["note"].flatMap(BackupNote.init(json:)), files: json["files"]?.integer ?? 0,
             bytes: json["bytes"]?.integer ?? 0, damage: json["damage"]?.string)
+        isPending = json["pending"]?.bool ?? false
     }
 }

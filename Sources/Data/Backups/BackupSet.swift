@@ -30,8 +30,12 @@ public struct BackupSet: Equatable, Sendable {
         members.compactMap(part(of:)).filter { $0.damage == nil }
     }
 
+    /// Whether it has failed or is still being made. Nobody was told that it exists.
+    public var isPending: Bool { found.allSatisfy(\.isPending) }
+
     /// Why it is not complete; nil if every member has an intact part.
     public var defect: String? {
+        guard !isPending else { return "\(title) was not finished" }
         guard note != nil else {
             let part = found[0]
             return "\(title) is incomplete: \(part.damage ?? "")"
@@ -56,7 +60,7 @@ public struct BackupSet: Equatable, Sendable {
     }
 
     /// When its last part was made.
-    var time: Int { found.map(\.time).max() ?? 0 }
+    public var time: Int { found.map(\.time).max() ?? 0 }
 
     func number(in folder: String) -> Int? { found.first { $0.folder == folder }?.number }
 }

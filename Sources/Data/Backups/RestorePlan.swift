@@ -6,6 +6,8 @@ public struct RestorePlan: Sendable {
     /// Why the node does not start.
     public struct Failure: Error, Equatable, Sendable {
         public let reason: String
+
+        public init(reason: String) { self.reason = reason }
     }
 
     public enum DirectoryState: Sendable {
@@ -20,7 +22,7 @@ public struct RestorePlan: Sendable {
         case cluster
     }
 
-    /// The value of `restore`: `FOLDER` or `FOLDER@NAME`.
+    /// The value of `restore`: `LOCATION`, `LOCATION@NAME` or `LOCATION@TIME`.
     public struct Source: Sendable {
         public let path: String
         public let name: String?
@@ -82,11 +84,8 @@ public struct RestorePlan: Sendable {
         return isRequested && state != .hasDatabase
     }
 
-    /// A merge needs room for all parts, and for extracting one more.
-    public var bytesNeeded: UInt64 {
-        let sizes = choice.parts.map { UInt64($0.bytes) }
-        return sizes.reduce(0, +) + (scope == .cluster ? sizes.max() ?? 0 : 0)
-    }
+    /// At least: how much the parts of a cluster have in common shows only as they are merged.
+    public var bytesNeeded: UInt64 { UInt64(choice.parts.map(\.bytes).max() ?? 0) }
 
     /// Returns whether the restore continues after an error.
     public mutating func tolerate(_ reason: String, isCorruption: Bool) -> Bool {
@@ -115,20 +114,5 @@ public struct RestorePlan: Sendable {
             "restore finished with only part of a cluster's backup: keys that no other "
                 + "member's part holds are missing or outdated"
         }
-    }
-
-    /// Splits records into ascending runs. Hints for different nodes can repeat a key, and in one
-    /// write batch the second record would replace the first instead of merging with it.
-    public static func batches<Record>(of records: [Record], key: (Record) -> [UInt8]) -> [[Record]]
-    {
-        var batches: [[Record]] = []
-        for record in records {
-            if let last = batches.last?.last, key(last).lexicographicallyPrecedes(key(record)) {
-                batches[batches.count - 1].append(record)
-            } else {
-                batches.append([record])
-            }
-        }
-        return batches
     }
 }

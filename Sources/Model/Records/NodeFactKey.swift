@@ -36,6 +36,7 @@ public import MartletPlacement
 //     key "script-flush"    u64 (big endian), µs: the timestamp of the last SCRIPT FLUSH
 //     key "functions"       the libraries of functions (Server, `FunctionCatalog`)
 //     key "key-events"      what CONFIG SET gave notify-keyspace-events (Server, `KeyEventSetting`)
+//     key "last-backup"     when the last backups were made (Server, `BackupHistory`)
 
 /// Names of the records that a node keeps about itself, in `Family.meta`.
 public enum NodeFactKey {
@@ -57,6 +58,7 @@ public enum NodeFactKey {
     public static let raftSnapshot = Array("raft-snapshot".utf8)
     public static let scriptFlush = Array("script-flush".utf8)
     public static let keyEvents = Array("key-events".utf8)
+    public static let lastBackup = Array("last-backup".utf8)
     public static let functions = Array("functions".utf8)
 
     public static func script(sha: String) -> [UInt8] { Array("script:".utf8) + sha.utf8 }

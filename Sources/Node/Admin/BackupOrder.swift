@@ -1,3 +1,4 @@
+internal import MartletBackups
 internal import MartletEssentials
 
 /// What a node is to do with its backups: the body of `POST /v1/backup`.
@@ -11,6 +12,15 @@ internal import MartletEssentials
 /// The directory is the node's own, or one that all nodes share: each writes to a folder in it.
 /// With `"node": 4`, check and drop act on that member's folder, for example after it has left.
 /// With `"number": 2` they act on that backup of the folder, which may have lost its name.
+/// With `"own": true`, a listing leaves out the other members' folders.
+///
+/// From feature level 4 on the directory may be in S3, and `"step"` names a step of a `BackupRun`:
+///
+///     {"step": "prepare", "name"}                     checks the folder, and flushes memtables
+///     {"step": "cut", "members"}                      has these members pin their files
+///     {"step": "upload", "name", "cut", "members"}    stores the pinned files
+///     {"step": "commit", "cut"}                       makes the backup exist
+///     {"step": "restore", "name", "prefix", "database", "replace"}    all four are optional
 public struct BackupOrder: Sendable, Equatable {
     public enum Task: Sendable, Equatable {
         case make(name: String)
@@ -22,6 +32,21 @@ public struct BackupOrder: Sendable, Equatable {
         case check(name: String?)
         case checkNumber(Int)
         case list
+        case listOwn
+        case prepare(name: String)
+        case cut(members: [Int])
+        case upload(name: String, cut: Int, members: [Int])
+        case commit(cut: Int)
+        case restore(Selection)
+    }
+
+    /// The keys to restore into the running cluster.
+    public struct Selection: Sendable, Equatable {
+        /// Or a time.
+        public let name: String?
+        public let prefix: [UInt8]
+        public let database: Int?
+        public let replaces: Bool
     }
 
     public var directory: String
@@ -35,16 +60,19 @@ public struct BackupOrder: Sendable, Equatable {
         self.task = task
     }
 
-    init(_ body: [UInt8]) throws(AdminError) {
+    public init(_ body: [UInt8]) throws(AdminError) {
         guard let json = try? JSON(parsing: body), let directory = json["directory"]?.string else {
             throw .refused("the body must have \"directory\", a path")
         }
-        guard directory.hasPrefix("/") else {
+        guard directory.hasPrefix("/") || BackupLocation.isBucket(directory) else {
             throw .refused("'\(directory)' is not an absolute path")
         }
         guard !directory.utf8.contains(0) else { throw .refused("the path contains a NUL") }
+        guard BackupLocation(directory) != nil else {
+            throw .refused("the location must be " + BackupLocation.rule)
+        }
         let name = json["name"]?.string
-        if let name, !Self.isValid(name) {
+        if let name, !Self.isValid(name), json["step"] != "restore" {
             throw .refused("a backup name must be 1 to 64 letters, digits, dots, '-' and '_'")
         }
         self.directory = directory
@@ -55,7 +83,9 @@ public struct BackupOrder: Sendable, Equatable {
         guard node == nil && number == nil || isChosen && json["keep"] == nil else {
             throw .refused("\"node\" and \"number\" require \"check\" or \"drop\" of one backup")
         }
-        if let number {
+        if json["step"] != nil, node == nil {
+            task = try Self.step(in: json, name: name)
+        } else if let number {
             task = isCheck ? .checkNumber(number) : .dropNumber(number)
         } else if let count = json["keep"]?.integer {
             guard count > 0 else { throw .refused("\"keep\" must be at least 1") }
@@ -65,7 +95,31 @@ public struct BackupOrder: Sendable, Equatable {
         } else if let name {
             task = isDrop ? .drop(name: name) : .make(name: name)
         } else {
-            task = .list
+            task = json["own"] == true ? .listOwn : .list
+        }
+    }
+
+    private static func step(in json: JSON, name: String?) throws(AdminError) -> Task {
+        let members = (json["members"]?.elements ?? []).map { $0.integer ?? 0 }
+        let hasMembers = !members.isEmpty && members.allSatisfy { 1...Int(UInt16.max) ~= $0 }
+        switch (json["step"]?.string, name, try number("cut", in: json)) {
+        case ("prepare", let name?, _): return .prepare(name: name)
+        case ("cut", _, _) where hasMembers: return .cut(members: members)
+        case ("upload", let name?, let cut?) where hasMembers:
+            return .upload(name: name, cut: cut, members: members)
+        case ("commit", _, let cut?): return .commit(cut: cut)
+        case ("restore", _, _):
+            // A field that is ignored would select more keys than were meant.
+            guard let prefix = (json["prefix"] ?? "").string, (json["name"] ?? "").string != nil,
+                0..<16 ~= (json["database"] ?? 0).integer ?? -1
+            else {
+                throw .refused("\"name\" and \"prefix\" must be strings, and \"database\" 0 to 15")
+            }
+            return .restore(
+                Selection(
+                    name: name, prefix: Array(prefix.utf8), database: json["database"]?.integer,
+                    replaces: json["replace"] == true))
+        default: throw .refused("the \"step\" is unknown, or lacks one of its fields")
         }
     }
 

@@ -16,6 +16,7 @@ public struct BackupReport: Sendable, Equatable {
     public enum Cause: String, Sendable {
         case nameTaken = "name_taken"
         case topologyChanged = "topology_changed"
+        case unverified
     }
 
     /// A backup in the folder.
@@ -54,6 +55,12 @@ public struct BackupReport: Sendable, Equatable {
     /// included.
     public var parts: [BackupPart]?
 
+    /// Each where it applies: `operation` (identifies the order), `done_bytes`, `total_bytes`, `cut`,
+    /// `pause_ms`, and of a restore `percent`, `keys_restored` and `keys_skipped`.
+    public var figures: [String: Int] = [:]
+    /// The report of the order before, whose sender may not have seen its end yet.
+    public var previous: JSON?
+
     public init(node: Int) { self.node = node }
 
     public var isUnderWay: Bool { state == .copying || state == .checking }
@@ -66,7 +73,11 @@ public struct BackupReport: Sendable, Equatable {
     public var json: JSON {
         let listing = parts.map { [JSON.Member("parts", .array($0.map(\.json)))] } ?? []
         let failure = cause.map { [JSON.Member("cause", .string($0.rawValue))] } ?? []
-        return .object(progress.members + failure + listing)
+        let numbers = figures.sorted { $0.key < $1.key }.map {
+            JSON.Member($0.key, .integer($0.value))
+        }
+        let earlier = previous.map { [JSON.Member("previous", $0)] } ?? []
+        return .object(progress.members + failure + listing + numbers + earlier)
     }
 
     private var progress: JSON {

@@ -119,6 +119,7 @@ public struct StatusReport: Sendable {
     public var bounds: [BoundReport] = []
     /// Whether partitions go to other members.
     public var isMoving: Bool
+    public var featureLevel: Int
     /// The state of the plan by which they do: see `PlanReport`.
     public var plan: String?
     public var waits: [WaitReport] = []
@@ -142,7 +143,8 @@ public struct StatusReport: Sendable {
     public init(
         clusterID: String?, number: Int?, id: String, uptimeSeconds: Int, unreadiness: String?,
         epoch: UInt64, consensus: Consensus, partitions: Int, n: Int, r: Int, w: Int,
-        doubts: [String] = [], keyspaces: Int = 0, isMoving: Bool = false, plan: String? = nil,
+        doubts: [String] = [], keyspaces: Int = 0, featureLevel: Int = 1, isMoving: Bool = false,
+        plan: String? = nil,
         shards: Int,
         connectedClients: Int, keys: Int, memoryBytes: Int, diskFreeBytes: Int, diskState: String,
         uncleanStarts: Int, members: [Member], views: [View], load: LoadReport = LoadReport()
@@ -161,6 +163,7 @@ public struct StatusReport: Sendable {
         self.doubts = doubts
         self.keyspaces = keyspaces
         self.isMoving = isMoving
+        self.featureLevel = featureLevel
         self.plan = plan
         self.shards = shards
         self.connectedClients = connectedClients
@@ -180,7 +183,7 @@ public struct StatusReport: Sendable {
     ///               "connected_clients", "keys", "memory_bytes", "disk_free_bytes",
     ///               "disk_state", "unclean_starts"},
     ///      "cluster": {"id", "epoch", "authority", "partitions", "n", "n_max", "r", "w",
-    ///                  "doubts", "keyspaces", "moving", "plan"},
+    ///                  "doubts", "keyspaces", "moving", "plan", "feature_level"},
     ///      "consensus": {"term", "leader", "voters", "learners", "voters_heard",
     ///                    "commit_index", "last_index", "log_bytes"},
     ///      "members": [{"id", "number", "client_address", "peer_address", "admin_address",
@@ -226,6 +229,7 @@ public struct StatusReport: Sendable {
                 "keyspaces": .integer(keyspaces),
                 "moving": .bool(isMoving),
                 "plan": plan.map(JSON.string) ?? nil,
+                "feature_level": .integer(featureLevel),
             ],
             "consensus": consensus.json,
             "members": .array(

@@ -48,6 +48,14 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var recovery = RecoveryMode.off
     public internal(set) var joinsAsNew = false
     public internal(set) var restore = ""
+    public internal(set) var restoresKeys = true
+    public internal(set) var backupDestination = ""
+    public internal(set) var backupPeriodSeconds = 0
+    public internal(set) var backupsKept = 0
+    public internal(set) var s3Endpoint = ""
+    public internal(set) var s3Region = ""
+    public internal(set) var s3CredentialsFile = ""
+    public internal(set) var s3CAFile = ""
     public internal(set) var zone = ""
     public internal(set) var weight = 0
     public internal(set) var partitions = 0

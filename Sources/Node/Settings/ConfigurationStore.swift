@@ -136,7 +136,9 @@ public final class ConfigurationStore: Sendable {
 
     /// Saved in the file, these would bootstrap a second cluster after the loss of a directory, or
     /// leave a disabled user enabled.
-    private static let forOneStart = ["found", "recover", "restore", "join-as-new", "acl-recovery"]
+    private static let forOneStart = [
+        "found", "recover", "restore", "restore-keys", "join-as-new", "acl-recovery",
+    ]
 
     /// CONFIG REWRITE: makes the file say what the server does. The file is replaced as a whole, so
     /// a crash leaves the old one or the new one.

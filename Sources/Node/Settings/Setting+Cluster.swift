@@ -46,10 +46,18 @@ extension Setting {
             default: "",
             "initialize the data directory from a backup",
             """
-            The folder that `martletctl backup` wrote to. The node creates a new single-node cluster
-            with all data of the backup, which other nodes can then join. Given one member's folder,
-            such as FOLDER/node-2, it becomes that member again. FOLDER@NAME selects an older
-            backup. Ignored unless 'data-dir' is empty.
+            The folder or s3://BUCKET/PREFIX that `martletctl backup` wrote to. The node creates a
+            new single-node cluster with all data of the backup, which other nodes can then join.
+            Given one member's folder, such as FOLDER/node-2, it becomes that member again.
+            FOLDER@NAME selects an older backup, and FOLDER@2026-12-30T14:05 the last one up to that
+            time in UTC. Ignored unless 'data-dir' is empty.
+            """),
+        Setting(
+            .cluster, "restore-keys", \.restoresKeys, Flag(), default: "yes",
+            "whether 'restore' of a cluster includes its keys",
+            """
+            With no, the new cluster has only the backup's keyspaces, users and scripts. Join the
+            other nodes and then run `martletctl restore`, so that no node needs room for all data.
             """),
         Setting(
             .cluster, "zone", \.zone, BoundedText(range: 1...63, placeholder: "NAME"),

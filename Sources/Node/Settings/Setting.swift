@@ -14,6 +14,7 @@ public struct Setting: Sendable {
         case cluster = "Cluster"
         case replication = "Replication"
         case storage = "Storage and memory"
+        case backups = "Backups"
         case clients = "Clients"
         case overload = "Overload"
         case observation = "Logs and slow commands"
@@ -165,7 +166,7 @@ public struct Setting: Sendable {
 extension Setting {
     /// The table, in the order of the manual.
     public static let all: [Setting] =
-        addresses + security + tls + cluster + replication + storage + clients + overload
+        addresses + security + tls + cluster + replication + storage + backups + clients + overload
         + observation
 
     /// The setting called `name`, in any case, or known to Redis' tools under that name.

@@ -7,6 +7,11 @@ extension BackupFolder {
     /// Of a meta file's first lines, which hold a note of at most a thousand members.
     private static let metaHeadBytes = 64 << 10
 
+    static let remedy =
+        "; the node now repairs the file if other replicas have its keys or FLUSHALL has "
+        + "deleted them, so try again in a minute; otherwise restart the node once with "
+        + "'--recover yes'"
+
     /// All backups including damaged ones, oldest first.
     ///
     /// RocksDB hides a backup that lacks a file, and ignores one that lacks its meta file. The
@@ -78,18 +83,40 @@ extension BackupFolder {
             let table = TableFile(
                 name: name, size: DataDirectory.size(of: path + "/" + name) ?? 0, family: nil)
             guard let defect = table.defect(in: path, isWhole: true) else { continue }
-            // Its name in the backup is the original's number, an underscore and more.
-            let original = (name.split(separator: "/").last ?? "").prefix { $0.isNumber } + ".sst"
+            let original = Self.originalName(of: name)
             source?.suspectTable(of: defect.replacing(name, with: original))
-            let remedy =
-                "; the node now repairs the file if other replicas have its keys or FLUSHALL has "
-                + "deleted them, so try again in a minute; otherwise restart the node once with "
-                + "'--recover yes'"
+
             throw .corrupt(
                 reason: "\(path): \(original) was corrupt before it was copied: \(defect)"
-                    + (source == nil ? "" : remedy))
+                    + (source == nil ? "" : Self.remedy))
         }
-        try scan(backup, visit)
+        let database = try database(of: backup)
+        for family in Family.allCases {
+            var failure: StorageError?
+            try database.scan(family, from: []) { record in
+                do throws(StorageError) { try visit(family, record.key, record.value) } catch {
+                    failure = error
+                }
+                return failure == nil
+            }
+            if let failure { throw failure }
+        }
+    }
+
+    public func database(of backup: Backup) throws(StorageError) -> BackupDatabase {
+        let paths = Dictionary(
+            try files(of: backup).map { (Self.originalName(of: $0), path + "/" + $0) }
+        ) { $1 }
+        let files = paths.map { ($0.key, Int(DataDirectory.size(of: $0.value) ?? 0)) }
+        return try BackupDatabase(path, files: files) { name, range throws(StorageError) in
+            try BackupDatabase.read(paths[name] ?? name, range)
+        }
+    }
+
+    /// In a backup, an SST file is named by the original's number, an underscore and more.
+    private static func originalName(of path: String) -> String {
+        let name = String(path.split(separator: "/").last ?? "")
+        return name.hasSuffix(".sst") ? name.prefix { $0.isNumber } + ".sst" : name
     }
 
     private final class Paths {
@@ -107,53 +134,5 @@ extension BackupFolder {
         }
         unsafe try Self.check(defect, path)
         return paths.all
-    }
-
-    /// What a C function can be handed in place of a closure.
-    private final class Visitor {
-        let visit: (_ family: String, _ key: [UInt8], _ value: [UInt8]) -> Bool
-
-        init(_ visit: @escaping (String, [UInt8], [UInt8]) -> Bool) { self.visit = visit }
-    }
-
-    private func scan(
-        _ backup: Backup, _ visit: (Family, [UInt8], [UInt8]) throws(StorageError) -> Void
-    ) throws(StorageError) {
-        var failure: StorageError?
-        let defect = unsafe scan(backup.number) { name, key, value in
-            guard let family = Family.allCases.first(where: { $0.name == name }) else {
-                failure = .unknownFormat(
-                    directory: path, reason: "\(path): unknown column family '\(name)'")
-                return false
-            }
-            do throws(StorageError) {
-                try visit(family, key, value)
-            } catch {
-                failure = error
-            }
-            return failure == nil
-        }
-        unsafe try Self.check(defect, path)
-        if let failure { throw failure }
-    }
-
-    private func scan(
-        _ number: UInt32, _ visit: (String, [UInt8], [UInt8]) -> Bool
-    ) -> StatusPointer {
-        withoutActuallyEscaping(visit) { visit in
-            let visitor = Visitor(visit)
-            defer { withExtendedLifetime(visitor) {} }
-            return unsafe martlet_backups_scan(
-                pointer, number, Unmanaged.passUnretained(visitor).toOpaque()
-            ) { context, family, key, keySize, value, valueSize in
-                guard let context = unsafe context, let family = unsafe family else { return 0 }
-                let visitor = unsafe Unmanaged<Visitor>.fromOpaque(context).takeUnretainedValue()
-                let goesOn = visitor.visit(
-                    unsafe String(cString: family),
-                    unsafe [UInt8](UnsafeRawBufferPointer(start: key, count: keySize)),
-                    unsafe [UInt8](UnsafeRawBufferPointer(start: value, count: valueSize)))
-                return goesOn ? 1 : 0
-            }
-        }
     }
 }

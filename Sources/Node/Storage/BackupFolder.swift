@@ -20,6 +20,7 @@ public struct Backup: Equatable, Sendable {
 /// Backups of one database in a folder of their own, each with all that the database held at one
 /// moment. Files that several have in common are there once, and each has a checksum.
 ///
+/// This is RocksDB's format, which clusters write below feature level 4.
 /// A folder is open to one writer or to some readers. Everything blocks: never on a loop.
 @safe public final class BackupFolder {
     public let path: String
@@ -42,11 +43,6 @@ public struct Backup: Equatable, Sendable {
     /// Whether there are backups, or what is left of some.
     public static func isThere(in path: String) -> Bool {
         DataDirectory.exists(path + "/meta") && DataDirectory.exists(path + "/private")
-    }
-
-    /// The folders of members in one that is common to all.
-    public static func folders(in path: String) -> [String] {
-        DataDirectory.names(path).sorted().map { path + "/" + $0 }.filter(isThere)
     }
 
     /// Whether there is anything at all.
@@ -91,11 +87,6 @@ public struct Backup: Equatable, Sendable {
         }
         withExtendedLifetime(asked) {}
         unsafe try Self.check(defect, path)
-    }
-
-    /// Removes all but the newest `count`.
-    public func keep(_ count: Int) throws(StorageError) {
-        unsafe try Self.check(martlet_backups_keep(pointer, UInt32(clamping: count)), path)
     }
 
     public func remove(_ backup: Backup) throws(StorageError) {
@@ -155,10 +146,13 @@ extension BackupFolder {
     }
 
     /// Puts a backup's files into `directory`, which has to be marked.
-    public func restore(_ backup: Backup, into directory: String) throws(StorageError) {
-        // RocksDB clears where it restores to.
-        let draft = Self.workspace(in: directory) + "/files"
-        try extract(backup, to: draft)
+    public static func install(
+        into directory: String, extract: (_ folder: String) throws(StorageError) -> Void
+    ) throws(StorageError) {
+        let draft = workspace(in: directory) + "/files"
+        if DataDirectory.exists(draft) { try DataDirectory.removeFolder(draft) }
+        try DataDirectory.create(draft)
+        try extract(draft)
         for name in Self.databaseFiles(in: draft) {
             try DataDirectory.move(draft + "/" + name, to: directory + "/" + name)
         }

@@ -58,7 +58,7 @@ public enum FormatVersion {
         batch.put(key, value, in: .meta)
     }
 
-    private static func decode(_ bytes: [UInt8]) throws(StorageError) -> UInt32 {
+    static func decode(_ bytes: [UInt8]) throws(StorageError) -> UInt32 {
         do throws(DecodingError) {
             var reader = ByteReader(bytes)
             let version = try reader.readBigEndian(UInt32.self)

@@ -20,7 +20,8 @@ struct Subcommand: Sendable {
     static let all: [Subcommand] = [
         status, ring, hints, repair, explain, keys, keyspace, plan, commit, pause, resume, abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
-        backup, upgrade, autoscale, balance, config, metrics, placement, tls, version, help,
+        backup, restore, upgrade, autoscale, balance, config, metrics, placement, tls, version,
+        help,
     ]
 
     var help: String { "Usage: martletctl [OPTION]... \(synopsis)\n\n\(details)\n" }

@@ -96,6 +96,8 @@ final class Cluster {
     var changes: [KeyChange] = []
     /// Broken rules, in words.
     var violations: [String] = []
+    /// By cut and member. Looked up and never iterated.
+    var pinnedDisks: [UInt64: [NodeNumber: Disk]] = [:]
     /// What tombstones had seen that were purged, by key. Looked up and never iterated.
     var graves: [ObjectKey: Object] = [:]
     /// Told of everything, as it happens.

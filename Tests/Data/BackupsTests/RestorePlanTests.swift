@@ -48,7 +48,7 @@ import Testing
     }
 
     @Test func `a merge needs room for its largest part twice`() throws {
-        #expect(try makePlan().bytesNeeded == 500)
+        #expect(try makePlan().bytesNeeded == 200)
         #expect(try makePlan("/b", .member(folder: "node-1")).bytesNeeded == 100)
     }
 
@@ -72,10 +72,5 @@ import Testing
         let reason = plan.failure("error", isCorruption: isCorruption).reason
         #expect(reason.contains("'b1'") == isCorruption)
         #expect(reason.contains("--recover yes") == (isCorruption && !isLenient))
-    }
-
-    @Test func `no batch has a key twice`() {
-        let keys: [UInt8] = [1, 3, 3, 4, 1]
-        #expect(RestorePlan.batches(of: keys) { [$0] } == [[1, 3], [3, 4], [1]])
     }
 }

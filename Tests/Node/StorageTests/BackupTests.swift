@@ -61,7 +61,7 @@ import Testing
         #expect(first > 2_000_000)
         #expect(second < first / 10)
         let folder = try BackupFolder.openToAdd(path)
-        try folder.keep(1)
+        try folder.remove(folder.backups[0])
         #expect(folder.backups.map(\.note) == ["second"])
         try folder.check(folder.backups[0])
     }
@@ -181,5 +181,11 @@ import Testing
 }
 
 extension BackupFolder {
+    fileprivate func restore(_ backup: Backup, into directory: String) throws(StorageError) {
+        try Self.install(into: directory) { draft throws(StorageError) in
+            try extract(backup, to: draft)
+        }
+    }
+
     fileprivate func check(_ backup: Backup) throws { try check(backup) { _, _, _ in } }
 }

@@ -1,8 +1,8 @@
-import MartletBackups
 import MartletEssentials
 import MartletPlatform
 import Testing
 
+@testable import MartletBackups
 @testable import martletctl
 
 @Suite struct BackupTests {
@@ -103,7 +103,7 @@ import Testing
         #expect(checked.requests[3].hasSuffix(#""/b","node":1,"number":3,"check":true}"#))
         #expect(checked.requests[5].hasSuffix(#""/b","node":2,"number":3,"check":true}"#))
         let json = run("--list", "/b", "--json", replies: [Self.status, done, done])
-        let sets = #""sets":[{"name":"monday","members":[1,2],"defect":null}]"#
+        let sets = #""sets":[{"name":"monday","members":[1,2],"defect":null,"time":7}]"#
         #expect(json.outcome.output == #"{"nodes":["# + done + "]," + sets + "}\n")
     }
 

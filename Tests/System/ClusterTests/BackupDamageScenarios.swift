@@ -23,10 +23,12 @@ extension ClusterScenarios.BackupDamageScenarios {
         try FileManager.default.contentsOfDirectory(atPath: folder).sorted()
     }
 
-    /// Flips a bit in a data block of the largest SST file.
+    /// Flips a bit in a data block of the largest SST file or chunk.
     private func corruptTable(in folder: String) throws {
         let tables = try FileManager.default.subpathsOfDirectory(atPath: folder)
-            .filter { $0.hasSuffix(".sst") }.map { URL(filePath: folder + "/" + $0) }
+            .filter { $0.hasSuffix(".sst") || $0.hasPrefix("chunks/") }.map {
+                URL(filePath: folder + "/" + $0)
+            }
             .map { (url: $0, data: try Data(contentsOf: $0)) }
         var (url, data) = try #require(tables.max { $0.data.count < $1.data.count })
         data[data.count / 3] ^= 0x10
@@ -54,9 +56,12 @@ extension ClusterScenarios.BackupDamageScenarios {
         return node.log
     }
 
-    @Test(arguments: ["private/2/CURRENT", "meta/2"])
-    func `a newest backup that lacks a file is not replaced by an older one`(file: String) throws {
-        let node = try Server.alone()
+    /// Below feature level 4, backups have the format of RocksDB's backup engine.
+    @Test(arguments: [("private/2/CURRENT", "3"), ("meta/2", "3"), ("manifests/2", "4")])
+    func `a newest backup that lacks a file is not replaced by an older one`(
+        file: String, level: String
+    ) throws {
+        let node = try Server.alone(["feature-level": level])
         let all = node.folder.path("backups")
         for name in ["old", "new"] {
             try node.call("SET", "k", name)
@@ -78,7 +83,7 @@ extension ClusterScenarios.BackupDamageScenarios {
         #expect(try older.call("GET", "k") == .bulk("old"))
         try node.order("backup", all, "--name", "next", "--keep", "1")
         #expect(try !node.order("backup", "--list", all).contains("Incomplete"))
-        #expect(try names(in: all + "/node-1/meta").count == 1)
+        #expect(try names(in: all + "/node-1/" + file.prefix { $0 != "/" }).count == 1)
     }
 
     @Test func `a node with a corrupt block makes no backup, and keeps the older ones`() throws {
@@ -110,7 +115,7 @@ extension ClusterScenarios.BackupDamageScenarios {
     }
 
     @Test func `a backup that would share a corrupt file with an earlier one fails`() throws {
-        let node = try Server.alone()
+        let node = try Server.alone(["feature-level": "3"])
         let all = node.folder.path("backups")
         try fill(node)
         try node.order("backup", all, "--name", "first")
@@ -119,8 +124,10 @@ extension ClusterScenarios.BackupDamageScenarios {
         #expect(!run.isSuccess && run.errors.contains("shared_checksum"), "\(run.errors)")
     }
 
-    @Test func `list, check and prune go by the backup's own members`() throws {
-        let cluster = try Cluster(nodes: 2, ["n": "2"])
+    @Test(arguments: [("shared_checksum", "3"), ("chunks", "4")])
+    func `list, check and prune go by the backup's own members`(files: String, level: String) throws
+    {
+        let cluster = try Cluster(nodes: 2, ["n": "2", "feature-level": level])
         let folder = try TemporaryFolder()
         let all = folder.path("all")
         try fill(cluster[0])
@@ -146,7 +153,7 @@ extension ClusterScenarios.BackupDamageScenarios {
         #expect(try lenient.call("KEYS", "key:*").items?.count == Self.keyCount)
 
         try cluster[0].order("backup", all, "--name", "after", "--keep", "1")
-        #expect(try names(in: all + "/node-2/shared_checksum") == [])
+        #expect(try names(in: all + "/node-2/" + files) == [])
         #expect(try !cluster[0].order("backup", "--list", all).contains("before"))
         #expect(try cluster[1].order("backup", "--check", all).contains("after"))
     }

@@ -177,7 +177,7 @@ extension ClusterScenarios.BackupScenarios {
         #expect(try backUp(cluster[0], folder.path("all"), "--name", "common").isSuccess)
         #expect(try cluster[0].call("SET", "k", "later") == .ok)
         #expect(try backUp(cluster[0], folder.path("all"), "--name", "partial").isSuccess)
-        try FileManager.default.removeItem(atPath: folder.path("all/node-2/meta/2"))
+        try FileManager.default.removeItem(atPath: folder.path("all/node-2/manifests/2"))
         let list = try backUp(cluster[0], "--list", folder.path("all"))
         #expect(list.output.contains("Incomplete backups: partial"), "\(list.output)")
         let check = try backUp(cluster[0], "--check", folder.path("all"))

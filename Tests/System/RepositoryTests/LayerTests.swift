@@ -48,7 +48,7 @@ import Testing
         let users = [
             "CLinux": ["Platform", "Storage"], "CRocksDB": ["Storage"],
             "CRocksDBEvents": ["Storage"], "CUV": ["Platform"],
-            "CCrypto": ["Platform"], "CLua": ["Scripting"],
+            "CCrypto": ["Platform"], "CLua": ["Scripting"], "CCurl": ["BackupStore"],
             "CXXHash": ["Hashing"], "CMicroHTTPD": ["Admin"], "CZlib": ["martlet-dump"],
         ]
         for file in Repository.sources {

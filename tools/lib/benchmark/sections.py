@@ -5,7 +5,7 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
+from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -270,6 +270,7 @@ SECTIONS = {
         "a linearizable keyspace against etcd, and the failover of both", linearizable.measure),
     "jobs": Section("keys usage against redis-cli --memkeys, and its cost", jobs.measure),
     "cache": Section("a bounded keyspace beside Redis' allkeys-lru", cache.measure),
+    "backup": Section("the rate, pause and size of backups", backup.measure),
     "memory": Section("memory with a million values, and the time to start", memory),
     "ycsb": Section("YCSB A, B, C, D and F on three nodes", ycsb),
     "types": Section(

@@ -212,6 +212,9 @@ tests:
       - expr: count by (job) (ALERTS{alertname="MartletRebalanceStalled", alertstate="firing"})
         eval_time: 70m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletBackupOverdue", alertstate="firing"})
+        eval_time: 70m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletMixedBuilds", alertstate="pending"})
         eval_time: 20m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]

@@ -64,10 +64,13 @@ def expand(expression: str) -> str:
 
 def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
     """The label names of each metric that running nodes export."""
-    # A metric with no samples shows no labels: make an error reply.
+    # A metric with no samples shows no labels: make an error reply and a backup.
     cluster.nodes[0].send(["NO-SUCH-COMMAND"])
     labels: dict[str, set[str]] = {}
     nodes = [*cluster.nodes, start_tls_node(cluster)]
+    subprocess.check_output([
+        cluster.binaries / "martletctl", "--admin", nodes[0].admin, "backup",
+        cluster.directory / "backups"])
     for text in (node.request("/metrics") for node in nodes):
         for name, pairs in re.findall(r"^(martlet_\w+)(\{.*\})? ", text, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', pairs))

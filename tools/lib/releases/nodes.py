@@ -184,9 +184,12 @@ class Node:
         except subprocess.TimeoutExpired:
             raise Failure(f"{self.name} does not exit: {self.log[-2000:]}") from None
 
-    def stop(self) -> None:
+    def terminate(self) -> None:
         assert self._process is not None
         self._process.terminate()
+
+    def stop(self) -> None:
+        self.terminate()
         expect(f"exit status of {self.name}", self.wait_for_exit(), 0)
 
     def kill(self) -> None:

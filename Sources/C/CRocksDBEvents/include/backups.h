@@ -46,9 +46,6 @@ char *martlet_backups_damage(const martlet_backups_t *backups, uint32_t number);
 char *martlet_backups_add(martlet_backups_t *backups, void *database, const char *note,
                           void *context, int (*go_on)(void *context, uint64_t bytes));
 
-// Removes all but the newest `count`.
-char *martlet_backups_keep(martlet_backups_t *backups, uint32_t count);
-
 // Also removes damaged backups and the remains of interrupted ones.
 char *martlet_backups_remove(martlet_backups_t *backups, uint32_t number);
 
@@ -58,12 +55,6 @@ char *martlet_backups_check(martlet_backups_t *backups, uint32_t number);
 // Calls `visit` with the path of each file of a backup, relative to the folder.
 char *martlet_backups_files(const martlet_backups_t *backups, uint32_t number, void *context,
                             void (*visit)(void *context, const char *path));
-
-// Opens a backup in place as a read-only database, which reads its MANIFEST and WAL, and calls
-// `visit` for every record. A result of 0 from `visit` ends the scan without an error.
-char *martlet_backups_scan(const martlet_backups_t *backups, uint32_t number, void *context,
-                           int (*visit)(void *context, const char *family, const char *key,
-                                        size_t key_size, const char *value, size_t value_size));
 
 // Puts the files of a backup into `directory`, whatever was there before.
 char *martlet_backups_restore(martlet_backups_t *backups, uint32_t number, const char *directory);

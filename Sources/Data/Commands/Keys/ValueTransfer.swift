@@ -37,6 +37,7 @@ enum ValueTransfer {
             summary: "Delete a collection if its elements and expiry still are those given",
             isInternal: true, needsCollections: true,
             run: .key(deleteCollection)),
+        KeyRestore.spec,
     ]
 
     /// A value as `martlet.read` returned it.

@@ -34,6 +34,8 @@ struct ShardContext: Sendable {
     var bounds = ShardBounds()
     /// A hash in which a read has met many expired fields. The next tick removes them.
     var hashToSweep: ObjectKey?
+    /// See `CutState`.
+    var preparedWrites: UInt64 = 0
     private var timeouts = PeerTimeouts()
 
     init(_ settings: ShardSettings, _ routing: Routing) {

@@ -68,6 +68,9 @@ final class BlockedCommand {
     func receive(_ notice: WaitNotice) {
         // It is for an earlier command of the session, or for an earlier session.
         guard notice.waiter == waiter, let key = keys.firstIndex(of: notice.key) else { return }
+        guard !session.desk.barrier.isClosed else {
+            return session.desk.barrier.whenOpen { [session] in session.blocked?.receive(notice) }
+        }
         switch notice.kind {
         case .joined(let mayTry) where wait.isForStreams:
             if mayTry, !session.desk.pause.isOn { carryOut(client.noteTurn(key)) }

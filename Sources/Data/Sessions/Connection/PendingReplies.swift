@@ -214,6 +214,15 @@ struct PendingReplies {
         }
     }
 
+    var writingPlans: [PlanProgress] {
+        commands[head...].compactMap { command in
+            guard case .plan(let progress) = command.progress, let id = command.id else {
+                return nil
+            }
+            return CommandTable.spec(id).flags.contains(.write) ? progress : nil
+        }
+    }
+
     func contains(_ sequence: UInt32) -> Bool { index(of: sequence) != nil }
 
     /// Waits for nothing any more.

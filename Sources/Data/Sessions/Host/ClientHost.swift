@@ -31,6 +31,9 @@ public protocol ClientHost: AnyObject {
     func apply(_ event: consuming ShardEvent)
     /// The prepared writes of a transaction that this loop's shard has stored.
     func intents(of id: TransactionID) -> [TransactionDecision.Write]
+    var cutState: CutState { get }
+    /// Keeps what all shards have written so far, for a backup. `done` runs on any thread.
+    func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void)
     /// Reads a page of this node's own records, on a worker.
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
     /// Passes the request to this loop's shard, and runs the resulting work on a worker.

@@ -38,6 +38,14 @@ extension ClientDesk {
         ownRequests.start(operation, on: key, consistency, self, done: done)
     }
 
+    /// The same for several, under their keys' quorums.
+    public func run(
+        _ commands: [(key: ObjectKey, operation: Operation)], done: @escaping ([Reply]) -> Void
+    ) {
+        batches.send(
+            commands.map { .init(key: $0.key, operation: $0.operation) }, for: .init(), done: done)
+    }
+
     // MARK: Effects of the data plane
 
     /// Delivers a reply to whoever has made the request.

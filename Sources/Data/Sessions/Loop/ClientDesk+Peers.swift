@@ -26,6 +26,8 @@ extension ClientDesk {
             request.serve(on: self, isRemote: true, done: done)
         } else if let request = ReplySourceRequest(arguments: words) {
             serve(request, done: done)
+        } else if let request = CutRequest(words: words) {
+            request.serve(on: self, done: done)
         } else if let renewal = LeaseRenewal(words: words) {
             renewal.apply(on: self.node)
             done(.ok)

@@ -28,6 +28,7 @@ public final class ClientDesk {
     var random: SeededRandom
     private let start: ProcessStart
     private(set) lazy var scheduler = TransactionScheduler(self)
+    private(set) lazy var barrier = WriteBarrier(self)
     private(set) lazy var batches = RequestBatches(self)
     private(set) lazy var janitor = TransactionJanitor(self, start)
     private(set) lazy var planner = RequestPlanner(host.topology, configuration)
@@ -148,6 +149,7 @@ public final class ClientDesk {
         scheduler.discardAll()
         (scheduler, batches) = (TransactionScheduler(self), RequestBatches(self))
         (longCommands, pause, scripts) = (LongCommands(), ClientPause(), ScriptDesk(self))
+        barrier = WriteBarrier(self)
         (calls, ownRequests, resumptions) = (PeerCalls(), OwnRequests(), [:])
         (monitors, subscribers, trackers, cancelPauseTimer) = ([], [:], [:], nil)
     }

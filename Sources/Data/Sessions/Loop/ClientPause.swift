@@ -11,7 +11,10 @@ final class ClientPause {
     private var kind = Kind.writes
     private var waiting: [ClientSession] = []
 
-    var isOn: Bool { untilNs > 0 }
+    /// The `WriteBarrier` holds writes in the same way, and neither ends the other's pause.
+    var holdsForBackup = false { didSet { resumeIfOver() } }
+
+    var isOn: Bool { untilNs > 0 || holdsForBackup }
 
     /// As in Redis, the longer time holds where one is set already, and the stricter kind.
     func begin(_ kind: Kind, untilNs: UInt64) {
@@ -34,7 +37,12 @@ final class ClientPause {
 
     /// Lets everybody go on.
     func end() {
-        untilNs = 0
+        (untilNs, kind) = (0, .writes)
+        resumeIfOver()
+    }
+
+    private func resumeIfOver() {
+        guard !isOn else { return }
         let due = waiting
         waiting = []
         for session in due { session.endPause() }

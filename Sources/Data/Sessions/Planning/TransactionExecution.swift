@@ -83,6 +83,11 @@ struct TransactionExecution {
         expected = keys.map { .version(key: $0) }
     }
 
+    var writesKeyByKey: Bool {
+        commands.contains(where: \.mayWrite)
+            && !script.steps.contains { if case .transaction = $0 { true } else { false } }
+    }
+
     mutating func expect(_ next: Expected) { expected.append(next) }
 
     /// The next step, once all replies are there; without any left there is a result.

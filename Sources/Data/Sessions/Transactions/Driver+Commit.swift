@@ -16,7 +16,18 @@ extension Driver {
 
     private var unwritten: [Int] { heldKeys.filter { !group.keys.values[$0].isDirty } }
 
+    /// Returns false if a backup holds it back, and runs `retry` afterwards.
+    func passBarrier(orLater retry: @escaping () -> Void) -> Bool {
+        if !isCommitting, desk.barrier.holdsCommits {
+            desk.barrier.whenOpen(retry)
+        } else {
+            isCommitting = true
+        }
+        return isCommitting
+    }
+
     func commit() {
+        guard written.isEmpty || passBarrier(orLater: commit) else { return }
         desk.statistics.transactionGroups += 1
         desk.statistics.transactions += UInt64(group.members.count)
         guard desk.isSoleShard, !id.isLinearizable, group.keys.count <= Self.batchKeysMax,

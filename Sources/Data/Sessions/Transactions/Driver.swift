@@ -25,6 +25,8 @@ final class Driver {
     /// Of this attempt.
     var id: TransactionID
     var hasBegun = false
+    /// Whether it may have stored some of its writes.
+    var isCommitting = false
     /// Set while it waits for a lock.
     var waitingSinceNs: UInt64?
     /// How long a key stays locked if the driver never says anything again.
@@ -176,6 +178,9 @@ final class Driver {
     }
 
     private func runUnprotected(_ replies: [Reply]) {
+        guard !group.first.mayWrite || passBarrier(orLater: { self.runUnprotected(replies) }) else {
+            return
+        }
         switch group.first.body.advance(replies) {
         case .later: desk.scheduler.rest { self.runUnprotected([]) }
         case .finished(let reply), .aborted(let reply): finish { _ in reply }
@@ -245,7 +250,7 @@ final class Driver {
         releaseAll { [self] in
             (id, group.keys) = (desk.janitor.nextID(), KeyTable())
             (written, writtenSize, nowMs, hasBegun) = ([], 0, 0, false)
-            sender.consistency = group.first.consistency
+            (sender.consistency, isCommitting) = (group.first.consistency, false)
             if balance != nil { balance = SpaceBalance() }
             start()
         }

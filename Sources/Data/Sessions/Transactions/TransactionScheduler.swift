@@ -30,6 +30,8 @@ final class TransactionScheduler {
 
     init(_ desk: ClientDesk) { self.desk = desk }
 
+    var isCommitting: Bool { drivers.contains(where: \.isCommitting) }
+
     var isIdle: Bool { count == 0 && drivers.isEmpty }
 
     func submit(_ transaction: Transaction, in lane: TransactionLane) {

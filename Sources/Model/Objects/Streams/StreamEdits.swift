@@ -40,6 +40,8 @@ public struct StreamEdits: Sendable, Equatable {
         }
     }
 
+    init(cells: [HashField]) { writes = cells.map { Write(name: $0.name, value: $0.value) } }
+
     /// Nil if there is nothing to write.
     public var mutation: Mutation? {
         removedRanges.isEmpty && writes.isEmpty ? nil : .edit(.stream(self))

@@ -1,4 +1,4 @@
-// Hints, repair age and tombstones, over all nodes that report.
+// Hints, repair age, tombstones and backups, over all nodes that report.
 
 import { isPurgeOverdue, isRepairOverdue, largest, sum } from "./cluster.js";
 import { byId, html, render } from "./dom.js";
@@ -8,7 +8,23 @@ import { detail, figure, pairs } from "./widgets.js";
 export function showMaintenance({ reporting }) {
   const parts = name => reporting.map(node => ({ number: node.number, ...node.statistics[name] }));
   render(byId("maintenance"),
-    hints(parts("hints")), repair(parts("repair")), tombstones(parts("tombstones")));
+    hints(parts("hints")), repair(parts("repair")), tombstones(parts("tombstones")),
+    backups(parts("backups")));
+}
+
+function backups(parts) {
+  const ages = parts.map(part => part.age_seconds).filter(Number.isFinite);
+  const period = Math.max(0, ...parts.map(part => part.period_seconds ?? 0));
+  const tone = period > 0 && Math.min(...ages) > 2 * period ? "warning" : undefined;
+  return html("div", { id: "backups" },
+    html("h3", {}, "Last backup"),
+    ages.length > 0
+      ? figure(format.duration(Math.min(...ages)), "ago", tone)
+      : figure(format.none, "none yet", tone),
+    detail("Age of the newest complete backup."),
+    pairs(
+      ["Scheduled every", period > 0 ? format.duration(period) : format.none],
+      ["Failed", format.count(sum(parts, part => part.failures ?? 0))]));
 }
 
 function hints(parts) {

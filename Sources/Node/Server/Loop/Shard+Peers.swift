@@ -59,7 +59,7 @@ extension Shard: PeerHost {
         case .execute(let id, let arguments):
             drainIntake()
             let done: (Reply) -> Void = { [weak self] in self?.answer(id, $0, on: link) }
-            if serveJobs(arguments, done: done) { return }
+            if serveJobs(arguments, done: done) || serveBackups(arguments, done: done) { return }
             if let request = NodeRequest(words: arguments) {
                 return request.serve(on: clients, services, done: done)
             }

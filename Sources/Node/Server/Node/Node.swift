@@ -30,6 +30,7 @@ public final class Node {
     private var clientListeners: [Confined<TCPListener>] = []
     private let admin: AdminPort
     private let backups: BackupKeeper
+    private let schedule: BackupSchedule
 
     /// Opens everything, joins or founds the cluster if need be, and serves.
     ///
@@ -93,7 +94,9 @@ public final class Node {
             Self.abandon(storage, facts, past, log)
             throw error
         }
-        backups = BackupKeeper(storage, services, node: Int(number.rawValue))
+        backups = BackupKeeper(services, node: Int(number.rawValue))
+        schedule = BackupSchedule(backups)
+        services.backups.withLock { [backups] in $0 = backups }
         watchSignals()
         admin.note(.startingShards)
         do throws(StartFailure) {
@@ -117,7 +120,9 @@ public final class Node {
     /// Serves until SIGTERM, SIGINT or SHUTDOWN, then ends in order.
     public func run() {
         announce()
+        schedule.start()
         Lifecycle.shared.serve()
+        schedule.stop()
         stop()
     }
 

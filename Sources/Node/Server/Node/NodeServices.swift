@@ -30,6 +30,8 @@ final class NodeServices: Sendable {
     /// Puts in table files, one at a time. All writes wait for it, so it gives way to nobody.
     let ingestWorker = WorkerPool(name: "ingest", threads: 1, queueMax: 4096)
     let soleCopies = SoleCopyGuard()
+    /// Set before the shards start.
+    let backups = Mutex<BackupKeeper?>(nil)
     let descriptors: Descriptors
     let tls: NodeTLS
     let clients = ClientRegistry()

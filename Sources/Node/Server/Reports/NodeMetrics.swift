@@ -9,6 +9,7 @@ internal import MartletPlatform
 internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
+internal import Synchronization
 
 /// All that a node measures: the one table that Prometheus' text and the JSON of the admin port are
 /// made of. Names are scripted against: they may be added, never changed.
@@ -35,7 +36,10 @@ struct NodeMetrics {
         process + clients + commands + engine + waiting + hints + members + consensus + peers
             + detector + log + repair + tombstones + OverloadMetrics(readings, total: total).all
             + total.loop.metrics + StorageMetrics(services).all + Metric.ofBounds(readings)
+            + backups
     }
+
+    private var backups: [Metric] { services.backups.withLock { $0?.history.metrics ?? [] } }
 
     // MARK: The process
 

@@ -8,6 +8,7 @@ internal import MartletPlatform
 internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
+internal import Synchronization
 
 /// This node's part of `StatisticsReport`, where the fields are described.
 ///
@@ -65,6 +66,7 @@ struct NodeStatistics {
             "hints": hints,
             "repair": repair,
             "tombstones": tombstones,
+            "backups": services.backups.withLock { $0?.history.json ?? .null },
             "logs": topology.linearizable.isUsed ? LogsReport(total.logs).json : .null,
         ]
     }

@@ -85,14 +85,7 @@ struct Readiness {
         _ count: Int, _ state: Reachability.State, as node: NodeNumber?
     ) -> String {
         let text = "\(count) partitions are unverified until compared with their other replicas"
-        var waits = [absence(state, as: node)].compactMap(\.self)
-        if state.topology.plan?.state == .paused, !state.topology.transfers.isEmpty {
-            waits.append(
-                "partitions that are moving are not compared while the plan is paused: run "
-                    + "'martletctl resume' or 'martletctl abort'")
-        }
-        if waits.isEmpty { waits = ["'martletctl repair' shows the progress"] }
-        return ([text] + waits).joined(separator: "; ")
+        return text + "; " + (absence(state, as: node) ?? "'martletctl repair' shows the progress")
     }
 
     private static func absence(_ state: Reachability.State, as node: NodeNumber?) -> String? {

@@ -4,26 +4,34 @@ internal import MartletPlatform
 
 /// What `martletctl backup` prints.
 enum BackupText {
-    /// What keeps the members' backups from belonging together.
-    static func defect(_ reports: [JSON], _ name: String?) -> String? {
-        let failed = reports.filter { $0["state"] != "done" }.map { report in
-            "node \(report["node"]?.integer ?? 0): \(report["reason"]?.string ?? "not finished")"
-        }
-        guard failed.isEmpty else { return failed.joined(separator: "; ") }
-        guard let name else { return nil }
-        let epochs = reports.map { report in
-            report["backups"]?.elements.last { $0["name"] == .string(name) }?["epoch"]
-        }
-        return epochs.allSatisfy { $0 == epochs[0] && $0 != nil }
-            ? nil : "the membership changed during the backup"
-    }
-
-    static func json(_ reports: [JSON], _ name: String? = nil) -> String {
+    static func json(_ reports: [JSON], _ name: String? = nil, _ more: JSON = [:]) -> String {
         let made = name.map { [JSON.Member("name", .string($0))] } ?? []
-        return JSON.object(made + [JSON.Member("nodes", .array(reports))]).text + "\n"
+        return JSON.object(made + [JSON.Member("nodes", .array(reports))] + more.members).text
+            + "\n"
     }
 
-    static func describe(_ reports: [JSON], _ name: String) -> String {
+    static func describe(_ made: BackupRun.Made, of members: [Int], asJSON: Bool) -> String {
+        let absent = members.filter { node in !made.reports.contains { $0["node"]?.integer == node }
+        }
+        guard !asJSON else {
+            return json(
+                made.reports, made.name,
+                [
+                    "pause_ms": made.pauseMs.map(JSON.integer) ?? .null,
+                    "absent": .array(absent.map(JSON.integer)),
+                ])
+        }
+        var notes = made.pauseMs.map { "\nWrites were paused for \($0) ms.\n" } ?? ""
+        if made.pauseMs == nil, members.count > 1 {
+            notes = "\nBelow feature level 4, it may hold a part of a transaction.\n"
+        }
+        for node in absent {
+            notes += "Node \(node) was down or not ready, and has no part in it.\n"
+        }
+        return describe(made.reports, made.name) + notes
+    }
+
+    private static func describe(_ reports: [JSON], _ name: String) -> String {
         var table = Table([
             ("node", .right), ("folder", .left), ("size", .right), ("copied", .right),
             ("took", .right),
@@ -44,7 +52,7 @@ enum BackupText {
         var table = Table([
             ("backup", .left), ("node", .right), ("size", .right), ("files", .right),
         ])
-        for set in catalog.sets {
+        for set in catalog.sets where !set.isPending {
             for part in set.intactParts {
                 table.append([
                     set.name ?? "", "\(part.node ?? 0)", Figures.bytes(Double(part.bytes)),
@@ -65,7 +73,7 @@ enum BackupText {
             [
                 "name": set.name.map(JSON.string) ?? .null,
                 "members": .array(set.members.map(JSON.integer)),
-                "defect": set.defect.map(JSON.string) ?? .null,
+                "defect": set.defect.map(JSON.string) ?? .null, "time": .integer(set.time),
             ]
         }
         let json: JSON = ["nodes": .array(survey.reports), "sets": .array(sets)]
@@ -79,9 +87,17 @@ struct BackupProgress {
     private var hasLine = false
 
     mutating func show(_ reports: [JSON]) {
-        let bytes = reports.reduce(0) { $0 + ($1["copied_bytes"]?.integer ?? 0) }
-        let ready = reports.count { $0["state"] == "done" }
-        say("\(ready) of \(reports.count) nodes done, \(Figures.bytes(Double(bytes))) copied")
+        func sum(_ field: String) -> Int { reports.reduce(0) { $0 + ($1[field]?.integer ?? 0) } }
+        guard reports[0]["percent"] == nil else {
+            return say(
+                "\(sum("percent")) %, \(Figures.plural(sum("keys_restored"), "key")) restored")
+        }
+        let (ready, total) = (reports.count { $0["state"] == "done" }, sum("total_bytes"))
+        let share = total > 0 ? "\(100 * sum("done_bytes") / total) %, " : ""
+        say(
+            share
+                + "\(ready) of \(reports.count) nodes done, \(Figures.bytes(Double(sum("copied_bytes")))) copied"
+        )
     }
 
     mutating func say(_ text: String) {

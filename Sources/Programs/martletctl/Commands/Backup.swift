@@ -1,3 +1,5 @@
+internal import MartletBackups
+internal import MartletEssentials
 internal import MartletPlatform
 
 extension Subcommand {
@@ -5,30 +7,59 @@ extension Subcommand {
         name: "backup", synopsis: "backup DIRECTORY ...",
         summary: "Back up all members while they serve.",
         details: """
-            Each member writes its data to its own folder in DIRECTORY, an absolute path on its
-            machine or on shared storage. The backup includes every write acknowledged before it
-            began. Files in an earlier backup are not copied again, and copying is throttled in
-            favor of clients. Each member then verifies its part, and fails if it would not restore.
+            Each member writes its data to its own folder in DIRECTORY: s3://BUCKET/PREFIX, or an
+            absolute path on its machine or on shared storage. Writes pause briefly, so that the
+            backup shows one instant of the cluster. What an earlier or a failed backup has stored
+            is not copied again, and copying is throttled in favor of clients.
 
               backup DIRECTORY             make a backup
                 --keep COUNT               … and remove all but the newest complete ones
               backup --list DIRECTORY      list the backups
               backup --check DIRECTORY     verify the newest, as a restore would
                 --name NAME                … or an older one
+              backup --prune DIRECTORY     only remove backups, with --keep
               backup --stop                cancel the operation in progress
 
             To create a new cluster from a backup, start a node with an empty 'data-dir' and
             '--restore DIRECTORY'. To restore one member, use '--restore DIRECTORY/node-2'.
-            DIRECTORY@NAME selects an older backup; a restore never falls back to one by itself.
+            DIRECTORY@NAME or DIRECTORY@TIME selects an older backup; a restore never falls back to
+            one by itself. 'martletctl restore' writes keys into a running cluster.
             """,
         run: { invocation throws(Failure) in
-            try BackupRun(try BackupWords(invocation), invocation).perform()
+            let (words, asJSON) = (try BackupWords(invocation), invocation.wantsJSON)
+            let members = try BackupMembers(invocation.client, awaitsMoves: words.task == .make)
+            return try members.run(in: words.directory) { run throws(BackupRun.Failure) in
+                switch words.task {
+                case .make:
+                    let made = try run.make(
+                        named: words.name, keeping: words.keep, isAtOneInstant: members.canCut)
+                    return BackupText.describe(made, of: members.all, asJSON: asJSON)
+                case .list:
+                    let survey = try run.survey()
+                    return asJSON ? BackupText.json(survey) : BackupText.list(survey.catalog)
+                case .check:
+                    let (name, reports) = try run.check(named: words.name)
+                    return asJSON
+                        ? BackupText.json(reports, name)
+                        : "All files of \(name) passed verification.\n"
+                case .prune:
+                    let count = try run.prune(keeping: words.keep ?? .max)
+                    return asJSON
+                        ? "{\"parts_removed\":\(count)}\n"
+                        : "Removed \(Figures.plural(count, "part")) of older backups.\n"
+                case .stop:
+                    let reports = run.stop()
+                    return asJSON
+                        ? BackupText.json(reports)
+                        : "Stopped at \(Figures.plural(reports.count, "node")).\n"
+                }
+            }
         })
 }
 
 /// What stands behind `backup`.
 struct BackupWords {
-    enum Task { case make, list, check, stop }
+    enum Task { case make, list, check, prune, stop }
 
     private(set) var task = Task.make
     private(set) var directory = ""
@@ -42,6 +73,7 @@ struct BackupWords {
             switch word {
             case "--list": (task, tasks) = (.list, tasks + 1)
             case "--check": (task, tasks) = (.check, tasks + 1)
+            case "--prune": (task, tasks) = (.prune, tasks + 1)
             case "--stop": (task, tasks) = (.stop, tasks + 1)
             case "--name": name = try Self.value(of: word, &words)
             case "--keep":
@@ -57,15 +89,23 @@ struct BackupWords {
                 directory = word
             }
         }
-        guard tasks < 2, keep == nil || task == .make, name == nil || task != .list,
+        guard tasks < 2, task == .make || (keep != nil) == (task == .prune),
+            name == nil || task != .list && task != .prune,
             directory.isEmpty == (task == .stop)
         else { throw .usage("usage: martletctl \(invocation.command.synopsis)") }
-        guard directory.isEmpty || directory.hasPrefix("/") else {
-            throw .usage("'\(directory)' must be an absolute path: each node resolves it locally")
-        }
+        if !directory.isEmpty { try Self.check(location: directory) }
     }
 
-    private static func value(
+    /// A URL is not quoted, since it may hold a password.
+    static func check(location: String) throws(Failure) {
+        guard BackupLocation(location) == nil else { return }
+        throw .usage(
+            location.contains("://")
+                ? "the location must be " + BackupLocation.rule
+                : "'\(location)' must be an absolute path: each node resolves it locally")
+    }
+
+    static func value(
         of word: String, _ words: inout ArraySlice<String>
     ) throws(Failure) -> String {
         guard let value = words.popFirst() else { throw .usage("'\(word)' needs a value") }

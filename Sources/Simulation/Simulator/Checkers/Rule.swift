@@ -53,6 +53,7 @@ enum Rule: String, CaseIterable, Sendable {
     case locksInTime = "locks in time"
     case waitersServed = "waiters served"
     case transactionsAtomic = "transactions atomic"
+    case backupsWhole = "backups whole"
     case refusalsHold = "refusals hold"
     case renewedKeysStay = "renewed keys stay"
     case evictedKeysStayAway = "evicted keys stay away"

@@ -151,6 +151,18 @@ final class SessionHost: ClientHost {
         state.plane.intents(of: id)
     }
 
+    var cutState: CutState { state.plane.cutState }
+
+    func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) {
+        // A worker does it, some time later.
+        loop.after(ms: 1 + UInt64(place.node) * cut % 7) { [self] in
+            if cluster.pinnedDisks[cut]?[number] == nil {
+                cluster.pinnedDisks[cut, default: [:]][number] = cluster[place.node].disk
+            }
+            done(.ok)
+        }
+    }
+
     func submit(_ request: WaitRequest) {
         let target = cluster.sharding(of: place.node).shard(of: request.key.position)
         guard target != place.shard else { return apply(.waitRequested(request)) }

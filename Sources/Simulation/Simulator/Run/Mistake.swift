@@ -133,6 +133,7 @@ enum Mistake: Sendable {
             .reordersGroups:
             [.transfers]
         case .readsYoungValues: [.transfers, .bank]
+        case .cutsDuringCommits: [.transfers, .pairs]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
         case .expiresWithoutLogging: [.locks]
         case .publishesOwnExpiry, .purgesHeldKeys: [.leases]
@@ -158,7 +159,8 @@ enum Mistake: Sendable {
             .forgetsIntents:
             .logs
         case .movesWithoutLog, .restartsCounters: [.logs, .logScript]
-        case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
+        case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
+            .cutsDuringCommits:
             [.atomicity, .spareNodes]
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks, .hidesScriptWrites,
             .storesRefusedWrites, .publishesOwnExpiry, .evictsLocally, .evictsOtherKeys:

@@ -65,6 +65,7 @@ extension PlantedBug {
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks: [.strictlySerializable]
         case .hidesScriptWrites, .storesRefusedWrites: [.refusalsHold]
         case .publishesOwnExpiry, .purgesHeldKeys: [.renewedKeysStay]
+        case .cutsDuringCommits: [.backupsWhole]
         case .evictsLocally: [.evictedKeysStayAway]
         case .evictsOtherKeys: [.onlyCachesEvict]
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:

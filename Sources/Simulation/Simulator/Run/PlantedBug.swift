@@ -290,6 +290,7 @@ public struct PlantedBug: Sendable {
         case .hidesScriptWrites: ("a script's error after a write says not-done", 100)
         case .storesRefusedWrites: ("a write is stored although its quorum is full", 300)
         case .publishesOwnExpiry: ("a stale replica publishes an expiry", 1000)
+        case .cutsDuringCommits: ("a backup does not wait for commits", 300)
         case .evictsLocally: ("an eviction is not replicated", 100)
         case .evictsOtherKeys: ("keys of a nested keyspace are evicted", 100)
         case .purgesHeldKeys: ("a key is purged while a script holds it", 1000)

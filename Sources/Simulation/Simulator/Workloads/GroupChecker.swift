@@ -58,12 +58,12 @@ struct GroupChecker {
         return group.keys.count(where: call.commands.joined().contains) > keysMax
     }
 
-    private func firstBulkWriteNs(in group: KeyGroup) -> UInt64 {
+    func firstBulkWriteNs(in group: KeyGroup) -> UInt64 {
         group.calls.first { isBulk($0, in: group) && !RedisModel.onlyReads($0) }?.startNs ?? .max
     }
 
     /// Why a call may show, or leave, a part of a transaction.
-    private func tearing(at call: Call, in group: KeyGroup) -> Excuse? {
+    func tearing(at call: Call, in group: KeyGroup) -> Excuse? {
         let endNs = call.end?.ns ?? .max
         guard group.mode != .linearizable, endNs >= scene.health.isolatedUntilNs,
             scene.health.isolatedUntilNs < .max

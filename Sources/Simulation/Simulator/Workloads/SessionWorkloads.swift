@@ -40,6 +40,8 @@ final class SessionWorkloads {
     private var random: SeededRandom
     private let clients: [SessionClient]
     private let routines: [(feature: Feature, routine: any Routine)]
+    /// Nil in runs that hold calls to time limits, and in half of the others.
+    let backups: ClusterBackups?
     private(set) var groups: [KeyGroup] = []
     /// Few at a time, so that calls meet.
     private var current: [KeyGroup?] = [nil, nil]
@@ -47,6 +49,7 @@ final class SessionWorkloads {
 
     init(_ scene: Scene, _ plan: SessionPlan, seed: UInt64) {
         (self.scene, self.plan, random) = (scene, plan, SeededRandom(seed: seed))
+        backups = plan.isRoomy || seed % 2 == 0 ? nil : ClusterBackups(scene.cluster, seed: ~seed)
         clients = (0..<plan.clients).map { _ in SessionClient(scene) }
         let all: [(feature: Feature, routine: any Routine)] = [
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
@@ -94,6 +97,7 @@ final class SessionWorkloads {
         for (feature, routine) in routines {
             routine.step(nowNs: cluster.timeNs, &random) { addGroup(feature, &$0) }
         }
+        backups?.step()
         if plan.changesModes, !mayDisconnect, random.oneIn(40) { changeMode(&random) }
         for client in clients {
             if client.isBusy ? mayDisconnect && random.oneIn(150) : random.oneIn(12) {

@@ -130,6 +130,8 @@ final class SessionHarness: ClientHost {
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func submit(_ request: consuming Request) { requests.append(request) }
     func intents(of id: TransactionID) -> [TransactionDecision.Write] { storedIntents }
+    var cutState = CutState()
+    func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) { done(.ok) }
     func submit(_ request: WaitRequest) { waitRequests.append(request) }
     func apply(_ event: consuming ShardEvent) { events.append(event) }
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) { done(.unreadable) }

@@ -12,7 +12,7 @@ struct LayerTable {
     let edges = ["Platform", "Storage", "TLS"]
     /// Above the pure targets, lowest first.
     private let shell = [
-        "Scripting", "Logging", "Settings", "Admin",
+        "BackupStore", "Scripting", "Logging", "Settings", "Admin",
         "Server", "Simulator", "MartletClient", "MartletClientFoundation",
         "martlet", "martletctl", "martlet-bench", "martlet-dump", "martlet-sim",
     ]

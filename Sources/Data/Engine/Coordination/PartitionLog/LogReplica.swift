@@ -53,6 +53,18 @@ struct LogReplica: Sendable {
         slots.contains { $0.entry.key != nil && isWanted($0.entry, $0.sinceNs) }
     }
 
+    /// Whether every write is applied, and every intent is followed by one.
+    var isSettled: Bool {
+        var prepared: [PeerKey] = []
+        for slot in slots {
+            if case .intent(let key, _) = slot.entry { prepared.append(key) }
+            guard case .write(let key, _) = slot.entry else { continue }
+            guard slot.progress == .applied else { return false }
+            prepared.removeAll { $0 == key }
+        }
+        return prepared.isEmpty
+    }
+
     // MARK: Accepting
 
     mutating func promise(_ ballot: LogBallot, _ context: inout ShardContext) {
@@ -78,6 +90,7 @@ struct LogReplica: Sendable {
 
     mutating func append(_ entry: LogEntry, sinceNs: UInt64, _ context: inout ShardContext) {
         slots.append(Slot(entry: entry, sinceNs: sinceNs))
+        if case .intent = entry { context.preparedWrites += 1 }
         bytes += entry.size
         if let change = LogRecords.put(.init(index: last, ballot: accepted, entry: entry)) {
             context.write(change)

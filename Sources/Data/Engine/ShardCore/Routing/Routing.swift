@@ -306,9 +306,12 @@ struct Routing: Sendable {
         transfers.find(partition)
     }
 
-    /// Whether this node or `peer` is receiving the partition, and the move is paused.
+    /// Whether this node or `peer` is receiving the partition, and the move is paused. An unverified
+    /// partition is compared all the same, since it is not served until then.
     func isHeldBack(_ partition: PartitionID, with peer: NodeNumber) -> Bool {
-        guard isPaused, let transfer = transfer(of: partition), transfer.isCopying else {
+        guard isPaused, !unverified.contains(partition), let transfer = transfer(of: partition),
+            transfer.isCopying
+        else {
             return false
         }
         return transfer.newcomer == node || transfer.newcomer == peer

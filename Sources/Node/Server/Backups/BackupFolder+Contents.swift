@@ -5,7 +5,7 @@ internal import MartletObjects
 internal import MartletRecords
 internal import MartletStorage
 
-/// What the backups in a folder hold. Restore, check and list all go through here.
+/// What the backups in RocksDB's format hold.
 extension BackupFolder {
     /// The last component of a path.
     static func name(of path: String) -> String { String(path.split(separator: "/").last ?? "") }
@@ -17,22 +17,6 @@ extension BackupFolder {
                 folder: Self.name(of: path), number: Int(backup.number), time: backup.time,
                 note: BackupNote(backup.note), files: backup.files,
                 bytes: Int(clamping: backup.bytes), damage: backup.damage)
-        }
-    }
-
-    /// The backups in several folders. A folder that cannot be opened appears as one damaged backup
-    /// of unknown age, which may be the newest.
-    static func parts(in paths: [String]) -> [BackupPart] {
-        paths.flatMap { path in
-            do throws(StorageError) {
-                return try open(path).parts
-            } catch {
-                return [
-                    BackupPart(
-                        folder: name(of: path), number: 0, time: .max, note: nil,
-                        damage: error.reason)
-                ]
-            }
         }
     }
 
@@ -53,7 +37,7 @@ extension BackupFolder {
         try check(backup, madeOf: source) { family, key, value throws(StorageError) in
             try progress()
             do throws(DecodingError) {
-                _ = try Self.object(in: family, Record(key: key, value: value))
+                try Self.check(key, value, in: family)
                 guard family == .meta, key == NodeFactKey.topology else { return }
                 var reader = ByteReader(value)
                 _ = try Topology(from: &reader)
@@ -67,23 +51,18 @@ extension BackupFolder {
         guard hasTopology else { throw .corrupt(reason: "\(path): the backup has no topology") }
     }
 
-    /// The object that a record holds, directly or as a hint; nil for other kinds of records.
-    static func object(in family: Family, _ record: Record) throws(DecodingError) -> Record? {
-        var record = record
+    private static func check(_ key: [UInt8], _ value: [UInt8], in family: Family)
+        throws(DecodingError)
+    {
         switch family {
-        case .meta, .trees: return nil
-        case .objects:
-            let (name, value) = (record.key, record.value)
-            guard RecordKey.head(ofCell: name.span) != nil else { break }
+        case .objects where RecordKey.head(ofCell: key.span) != nil:
             try CellAssembly.check(value.span)
-            return nil
-        case .hints:
-            guard !record.key.lexicographicallyPrecedes(HintRecord.accountsEnd) else { return nil }
-            let (_, value) = try HintRecord.parseValue(record.value)
-            record = Record(
-                key: RecordKey.head(of: try HintRecord.parseKey(record.key)), value: value)
+        case .objects: _ = try Object(headOfSent: value)
+        case .hints where !key.lexicographicallyPrecedes(HintRecord.accountsEnd):
+            _ = try (
+                HintRecord.parseKey(key), Object(headOfSent: HintRecord.parseValue(value).record)
+            )
+        case .hints, .meta, .trees: break
         }
-        _ = try Object(headOfSent: record.value)
-        return record
     }
 }

@@ -1,18 +1,17 @@
-internal import MartletBackups
-internal import MartletEssentials
+public import MartletEssentials
 
 /// The backups that the current members can see in a directory, and who can read each of them.
 ///
 /// On a shared disk every member sees every folder, including those of members that have left.
 /// On disks of their own each sees one.
-struct BackupSurvey {
+public struct BackupSurvey {
     private struct Sighting {
         let part: BackupPart
         let reader: Int
     }
 
-    let reports: [JSON]
-    let catalog: BackupCatalog
+    public let reports: [JSON]
+    public let catalog: BackupCatalog
     /// Members of a release that lists only its own intact backups, and addresses them by name.
     let earlierReleases: [Int]
     private let sightings: [Sighting]

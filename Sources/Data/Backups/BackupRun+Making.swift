@@ -1,0 +1,92 @@
+public import MartletEssentials
+
+extension BackupRun {
+    public struct Made {
+        public let name: String
+        /// Of the members that have a part in it.
+        public let reports: [JSON]
+        /// How long writes were paused; nil if the parts are not of one instant.
+        public let pauseMs: Int?
+    }
+
+    private static let attemptsMax = 3
+    private static let retryMs = 1000
+
+    /// - Parameter isAtOneInstant: needs feature level 4.
+    public mutating func make(named name: String?, keeping count: Int?, isAtOneInstant: Bool)
+        throws(Failure) -> Made
+    {
+        let made: Made
+        do {
+            made = try isAtOneInstant ? makeAtOneInstant(name) : makeIndependently(name)
+        } catch {
+            throw Failure("no backup was made: \(error.reason)")
+        }
+        do {
+            if let count { try prune(keeping: count) }
+        } catch {
+            throw Failure("backup \(made.name) is complete, but pruning failed: \(error.reason)")
+        }
+        return made
+    }
+
+    /// Nothing needs to be undone after a failure: the backup exists only from its commit on, and
+    /// the next one uses the chunks that were stored.
+    private mutating func makeAtOneInstant(_ wanted: String?) throws(Failure) -> Made {
+        nodes = nodes.filter { (try? transport.ask($0, "GET", nil)) != nil }
+        let name = try prepare(wanted)
+        guard let first = nodes.first else { throw Failure("no member is ready") }
+        isUnderWay = true
+        let members = JSON.array(nodes.map(JSON.integer))
+        let cut = carryOut([(first, ["step": "cut", "members": members])], stopsAtFailure: false)
+        try Self.require(cut)
+        let id = cut[0]["cut"] ?? .null
+        let reports = try perform([
+            "step": "upload", "name": .string(name), "cut": id, "members": members,
+        ])
+        try perform(["step": "commit", "cut": id])
+        return Made(name: name, reports: reports, pauseMs: cut[0]["pause_ms"]?.integer)
+    }
+
+    /// Finds a wrong destination before writes are paused. Returns the name.
+    private mutating func prepare(_ wanted: String?, attempt: Int = 1) throws(Failure) -> String {
+        let name = wanted ?? transport.newName
+        let order: JSON = ["step": "prepare", "name": .string(name)]
+        let reports = carryOut(nodes.map { ($0, order) }, stopsAtFailure: false)
+        if wanted == nil, attempt < Self.attemptsMax,
+            reports.contains(where: { $0["cause"] == "name_taken" })
+        {
+            transport.pause(ms: Self.retryMs, [])
+            return try prepare(nil, attempt: attempt + 1)
+        }
+        let usable = zip(nodes, reports).filter { $1["cause"] != "unverified" }
+        try Self.require(usable.isEmpty ? reports : usable.map(\.1))
+        nodes = usable.map(\.0)
+        return name
+    }
+
+    /// The parts fit together only if all were made under one topology.
+    private func makeIndependently(_ wanted: String?, attempt: Int = 1) throws(Failure) -> Made {
+        let name = wanted ?? transport.newName
+        let reports = carryOut(nodes.map { ($0, ["name": .string(name)]) }, stopsAtFailure: true)
+        let epochs = reports.map {
+            $0["backups"]?.elements.last { $0["name"] == .string(name) }?["epoch"]
+        }
+        let done = zip(nodes, reports).filter { $1["state"] == "done" }.map(\.0)
+        if done == nodes, epochs.allSatisfy({ $0 == epochs[0] && $0 != nil }) {
+            return Made(name: name, reports: reports, pauseMs: nil)
+        }
+        _ = carryOut(
+            done.map { ($0, ["name": .string(name), "drop": true]) }, stopsAtFailure: false)
+        // Another admin has begun in the same second, or members have changed.
+        let mayRetry = reports.filter { $0["reason"]?.string != nil }.allSatisfy {
+            $0["cause"] == "topology_changed" || $0["cause"] == "name_taken" && wanted == nil
+        }
+        guard mayRetry, attempt < Self.attemptsMax else {
+            try Self.require(reports)
+            throw Failure("the membership changed during the backup")
+        }
+        transport.pause(ms: Self.retryMs, [])
+        return try makeIndependently(wanted, attempt: attempt + 1)
+    }
+}

@@ -1,0 +1,174 @@
+public import MartletEssentials
+
+/// How a `BackupRun` reaches the members: `martletctl` by HTTP, a node's schedule over its peer links.
+public protocol BackupTransport {
+    /// A name that follows the clock.
+    var newName: String { get }
+
+    /// Makes a request to a member's `/v1/backup`, and returns its report.
+    func ask(_ node: Int, _ method: String, _ order: JSON?) throws(BackupRun.Failure) -> JSON
+    /// Waits, with these latest reports.
+    func pause(ms: Int, _ reports: [JSON])
+}
+
+/// Makes, lists, checks and prunes the backups of a cluster, by giving orders to its members.
+public struct BackupRun {
+    public struct Failure: Error, Equatable, Sendable {
+        public let reason: String
+
+        public init(_ reason: String) { self.reason = reason }
+    }
+
+    private static let pollMsMax = 200
+    /// For an order that finds its member busy with somebody else's listing.
+    private static let ordersMax = 25
+
+    let directory: String
+    let cluster: String
+    let transport: any BackupTransport
+    var nodes: [Int]
+    /// Whether members have accepted a first order of this run.
+    var isUnderWay = false
+
+    public init(
+        _ directory: String, cluster: String, nodes: [Int], _ transport: any BackupTransport
+    ) {
+        (self.directory, self.cluster, self.nodes, self.transport) = (
+            directory, cluster, nodes, transport
+        )
+    }
+
+    // MARK: Listing, checking and pruning
+
+    private func look() -> BackupSurvey {
+        // All members see the same bucket, so one lists it and the others their own folders.
+        let orders = nodes.map { node -> (Int, JSON) in
+            (node, BackupLocation.isBucket(directory) && node != nodes[0] ? ["own": true] : [:])
+        }
+        return BackupSurvey(carryOut(orders, stopsAtFailure: false), cluster: cluster)
+    }
+
+    public func survey() throws(Failure) -> BackupSurvey {
+        let survey = look()
+        try Self.require(survey.blindSpots)
+        guard !survey.catalog.sets.isEmpty else {
+            throw Failure("no member found a backup in \(directory)")
+        }
+        return survey
+    }
+
+    /// Verifies the backup that a restore would take, in the folders of all its members.
+    public func check(named name: String?) throws(Failure) -> (name: String, reports: [JSON]) {
+        let survey = try survey()
+        let choice: BackupChoice
+        do throws(BackupRefusal) {
+            choice = try survey.catalog.chooseForCluster(named: name)
+        } catch {
+            throw Failure("\(directory): \(error.reason)")
+        }
+        let reports = carryOut("check", of: choice.parts, survey)
+        try Self.require(reports, or: "backup '\(choice.name)' failed verification: ")
+        if let node = choice.parts.map({ survey.address(of: $0).reader }).first(
+            where: survey.earlierReleases.contains)
+        {
+            throw Failure(
+                "the file checksums of backup '\(choice.name)' match, but the release of node "
+                    + "\(node) cannot check that it restores: upgrade that node")
+        }
+        return (choice.name, reports)
+    }
+
+    /// Returns how many parts it has removed.
+    @discardableResult
+    public func prune(keeping count: Int) throws(Failure) -> Int {
+        let survey = look()
+        try Self.require(survey.reports)
+        let parts = survey.catalog.obsoleteParts(keeping: count, of: cluster)
+        try Self.require(carryOut("drop", of: parts, survey))
+        return parts.count
+    }
+
+    // MARK: Giving orders
+
+    public func stop() -> [JSON] { nodes.map { ask($0, "DELETE", [:]) } }
+
+    /// Has all nodes carry out the order, and returns their reports.
+    @discardableResult
+    public func perform(_ order: JSON) throws(Failure) -> [JSON] {
+        let reports = carryOut(nodes.map { ($0, order) }, stopsAtFailure: true)
+        try Self.require(reports)
+        return reports
+    }
+
+    static func require(_ reports: [JSON], or prefix: String = "") throws(Failure) {
+        let failed = reports.filter { $0["state"] != "done" }.map { report in
+            "node \(report["node"]?.integer ?? 0): \(report["reason"]?.string ?? "not finished")"
+        }
+        guard failed.isEmpty else { throw Failure(prefix + failed.joined(separator: "; ")) }
+    }
+
+    /// Has each part checked or dropped by a node that can read it. A node does one thing at a
+    /// time, so this takes several rounds; it ends with the first round in which something fails.
+    private func carryOut(_ task: String, of parts: [BackupPart], _ survey: BackupSurvey) -> [JSON]
+    {
+        let addresses = parts.map(survey.address(of:))
+        let queues = nodes.map { node in addresses.filter { $0.reader == node } }
+        var reports: [JSON] = []
+        for round in 0..<(queues.map(\.count).max() ?? 0) {
+            let orders = zip(nodes, queues).filter { round < $1.count }.map { node, queue in
+                (node, JSON.object(queue[round].fields + [JSON.Member(task, true)]))
+            }
+            reports += carryOut(orders, stopsAtFailure: true)
+            guard reports.allSatisfy({ $0["state"] == "done" }) else { break }
+        }
+        return reports
+    }
+
+    /// Has each node begin its order, and returns what they report at the end.
+    func carryOut(_ orders: [(node: Int, order: JSON)], stopsAtFailure: Bool) -> [JSON] {
+        var reports = orders.map(begin)
+        var running = reports.indices.filter { reports[$0]["state"] != "failed" }
+        var (mayStop, ms) = (stopsAtFailure, 5)
+        while true {
+            for index in running {
+                reports[index] = poll(orders[index].node, reports[index]["operation"])
+            }
+            running.removeAll { !["copying", "checking"].contains(reports[$0]["state"]?.string) }
+            guard !running.isEmpty else { return reports }
+            if mayStop, reports.contains(where: { $0["state"] == "failed" }) {
+                mayStop = false
+                for index in running { _ = ask(orders[index].node, "DELETE", [:]) }
+            }
+            transport.pause(ms: ms, reports)
+            ms = min(2 * ms, Self.pollMsMax)
+        }
+    }
+
+    private func begin(_ node: Int, _ order: JSON) -> JSON {
+        let body = JSON.object([JSON.Member("directory", .string(directory))] + order.members)
+        var report = ask(node, "POST", body)
+        for _ in 1..<Self.ordersMax where isUnderWay && report["state"] == "failed" {
+            transport.pause(ms: Self.pollMsMax, [])
+            report = ask(node, "POST", body)
+        }
+        return report
+    }
+
+    private func poll(_ node: Int, _ operation: JSON?) -> JSON {
+        let report = ask(node, "GET", nil)
+        guard report["operation"] != nil, report["operation"] != operation else { return report }
+        if let previous = report["previous"], previous["operation"] == operation { return previous }
+        return Self.failure(of: node, "it has restarted, or has begun another backup operation")
+    }
+
+    /// A node that does not respond, or refuses, has failed.
+    private func ask(_ node: Int, _ method: String, _ body: JSON?) -> JSON {
+        do { return try transport.ask(node, method, body) } catch {
+            return Self.failure(of: node, error.reason)
+        }
+    }
+
+    private static func failure(of node: Int, _ reason: String) -> JSON {
+        ["node": .integer(node), "state": "failed", "reason": .string(reason)]
+    }
+}

@@ -1,0 +1,99 @@
+public import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+
+/// Has members pin their files while writes are paused, so that together they show one instant.
+///
+/// Each step begins when all members have finished the one before. docs/internals/backups.md has
+/// the argument. Confined to its loop.
+public final class BackupCut {
+    public enum Outcome: Sendable, Equatable {
+        case made(pauseMs: Int)
+        /// Another attempt may succeed.
+        case failed(String)
+        case refused(String)
+    }
+
+    private unowned let desk: ClientDesk
+    private let members: [NodeNumber]
+    private let startedNs: UInt64
+    private let done: (Outcome) -> Void
+    private var request: CutRequest
+    private var awaitedCount = 0
+    private var failure: String?
+
+    private init(
+        _ cut: UInt64, _ members: [NodeNumber], _ desk: ClientDesk,
+        _ done: @escaping (Outcome) -> Void
+    ) {
+        (self.members, self.done, startedNs) = (members, done, desk.loop.now.monotonicNs)
+        self.desk = desk
+        request = CutRequest(step: .holdCommands, cut: cut, epoch: desk.host.topology.epoch)
+    }
+
+    /// - Parameter cut: is not used for any other attempt.
+    public static func make(
+        _ cut: UInt64, of members: [NodeNumber], from desk: ClientDesk,
+        done: @escaping (Outcome) -> Void
+    ) {
+        if let reason = refusal(of: members, desk.host.topology) { return done(.refused(reason)) }
+        BackupCut(cut, members, desk, done).send()
+    }
+
+    /// A majority of each key's replicas has every write that a majority has acknowledged.
+    private static func refusal(of members: [NodeNumber], _ topology: Topology) -> String? {
+        guard topology.featureLevel >= .consistentBackups else {
+            return FeatureLevel.consistentBackups.refusal(
+                of: "a backup of one instant", at: topology.featureLevel)
+        }
+        let (present, active) = (Set(members), Set(topology.activeMembers.map(\.number)))
+        guard !members.isEmpty, present.count == members.count, present.isSubset(of: active) else {
+            return "the members have changed"
+        }
+        let counts = topology.tiers.counts.levels + (topology.tiers.next?.levels ?? [])
+        for partition in topology.partitioning.all {
+            for count in counts {
+                let replicas = topology.placement.replicas(of: partition).prefix(count)
+                let absent = replicas.filter { active.contains($0) && !present.contains($0) }
+                guard !absent.isEmpty, 2 * replicas.count(where: present.contains) <= replicas.count
+                else { continue }
+                return "some keys have no majority of their replicas without node "
+                    + absent.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
+            }
+        }
+        return nil
+    }
+
+    private func send() {
+        let request = request
+        awaitedCount = members.count
+        for node in members {
+            if node == desk.host.number {
+                request.serve(on: desk) { self.note($0, from: node, to: request.step) }
+            } else {
+                desk.ask(node, request.words, timeoutMs: WriteBarrier.leaseMs / 2) {
+                    self.note($0, from: node, to: request.step)
+                }
+            }
+        }
+    }
+
+    private func note(_ reply: Reply?, from node: NodeNumber, to step: CutRequest.Step) {
+        // After a failure, writes resume without waiting for the other members.
+        guard step == request.step else { return }
+        awaitedCount -= 1
+        if reply != .ok, failure == nil {
+            failure = "node \(node.rawValue): \(reply?.errorLine?.message ?? "no response")"
+        }
+        if let next = CutRequest.Step(rawValue: step.rawValue + 1),
+            awaitedCount == 0 || failure != nil
+        {
+            request.step = failure == nil ? next : .release
+            send()
+        } else if awaitedCount == 0 {
+            let ms = (desk.loop.now.monotonicNs - startedNs) / 1_000_000
+            done(failure.map(Outcome.failed) ?? .made(pauseMs: Int(ms)))
+        }
+    }
+}

@@ -1,0 +1,68 @@
+internal import MartletEssentials
+internal import MartletRESP
+
+/// A step of a `BackupCut`, for all loops of a member. The response is OK or an error.
+struct CutRequest: Sendable {
+    /// On the wire. Never reorder or reuse.
+    enum Step: UInt8, Sendable {
+        /// Start no write. Respond when those that run key by key have ended. They may wait for
+        /// transactions, which therefore still commit.
+        case holdCommands = 1
+        /// Respond when no transaction is committing. One that is running has stored nothing.
+        case holdCommits
+        /// Pin the files, once recoveries have ended and logs are applied.
+        case pin
+        /// Resume, and respond whether the barrier has held.
+        case release
+    }
+
+    // On the wire: this word; and the step (1), the cut and the epoch (8 each, little-endian).
+    private static let word = Array("martlet.cut".utf8)
+    /// So that the coordinator hears of the obstacle before the lease ends.
+    private static let waitNsMax: UInt64 = 400_000_000
+
+    var step: Step
+    let cut: UInt64
+    let epoch: UInt64
+
+    var words: [[UInt8]] {
+        var bytes = [step.rawValue]
+        bytes.appendLittleEndian(cut)
+        bytes.appendLittleEndian(epoch)
+        return [Self.word, bytes]
+    }
+
+    func serve(on desk: ClientDesk, done: @escaping (Reply) -> Void) {
+        poll(desk, untilNs: desk.loop.now.monotonicNs + Self.waitNsMax, desk.resuming(done))
+    }
+
+    private func poll(
+        _ desk: ClientDesk, untilNs: UInt64, _ finish: @escaping @Sendable (Reply) -> Void
+    ) {
+        desk.node.gather(origin: desk.index, { $0.barrier.take(self) }) { desk, all in
+            switch all.first(where: { $0 != .done }) ?? .done {
+            case .done where step == .pin: desk.host.pinFiles(for: cut, done: finish)
+            case .done: finish(.ok)
+            case .waiting where desk.loop.now.monotonicNs < untilNs:
+                desk.loop.after(ms: 1) { [weak desk] in
+                    if let desk { poll(desk, untilNs: untilNs, finish) }
+                }
+            case .waiting(let reason), .failed(let reason):
+                finish(.error("TRYAGAIN", .notDone, reason))
+            }
+        }
+    }
+}
+
+extension CutRequest {
+    /// Nil for any other request of a peer.
+    init?(words: [[UInt8]]) {
+        guard words.count == 2, words[0] == Self.word else { return nil }
+        var reader = ByteReader(words[1])
+        guard let step = try? Step(rawValue: reader.readByte()),
+            let cut = try? reader.readLittleEndian(UInt64.self),
+            let epoch = try? reader.readLittleEndian(UInt64.self)
+        else { return nil }
+        self.init(step: step, cut: cut, epoch: epoch)
+    }
+}

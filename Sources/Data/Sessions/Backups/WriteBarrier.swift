@@ -1,0 +1,93 @@
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+
+/// One loop's part in a `BackupCut`. It holds writes under a lease, so a coordinator that fails
+/// cannot keep them waiting. Confined to its loop.
+final class WriteBarrier {
+    enum Progress: Sendable, Equatable {
+        case done
+        case waiting(String)
+        case failed(String)
+    }
+
+    static let leaseMs: UInt64 = 1000
+
+    private unowned let desk: ClientDesk
+    private var cut: UInt64?
+    /// A late request must not close the barrier again.
+    private var lastCut: UInt64?
+    /// The shard when it was first found without an obstacle.
+    private var settled: CutState?
+    /// At most one for each driver, and one for each turn of a blocked client.
+    private var held: [() -> Void] = []
+    private(set) var holdsCommits = false
+
+    init(_ desk: ClientDesk) { self.desk = desk }
+
+    var isClosed: Bool { cut != nil }
+
+    func whenOpen(_ work: @escaping () -> Void) { held.append(work) }
+
+    /// Repeated for as long as the result is `waiting`.
+    func take(_ request: CutRequest) -> Progress {
+        if request.step == .holdCommands, cut == nil, request.cut != lastCut { close(request.cut) }
+        guard cut == request.cut else {
+            lastCut = request.cut
+            return .failed(cut == nil ? "the pause has timed out" : "another backup is starting")
+        }
+        defer { if request.step == .release { open() } }
+        guard desk.host.topology.epoch == request.epoch else {
+            return .failed("the topology has changed")
+        }
+        if injected(.cutsDuringCommits) { return .done }
+        switch request.step {
+        case .holdCommands:
+            let isBusy = (desk.sessions.all + desk.sessions.lingering).contains(
+                where: \.isWritingKeyByKey)
+            return isBusy ? .waiting("a command is writing several keys") : .done
+        case .holdCommits:
+            holdsCommits = true
+            return desk.scheduler.isCommitting ? .waiting("a transaction is committing") : .done
+        case .pin:
+            let state = desk.host.cutState
+            if settled == nil, let obstacle = state.obstacle { return .waiting(obstacle) }
+            settled = settled ?? state
+            return state.writtenBatch < settled?.lastBatch ?? 0
+                ? .waiting("the disk is behind") : .done
+        case .release:
+            // A member that takes no part may be running all the same.
+            return settled?.preparedWrites == desk.host.cutState.preparedWrites
+                ? .done : .failed("a transaction was prepared during the pause")
+        }
+    }
+
+    private func close(_ id: UInt64) {
+        cut = id
+        desk.pause.holdsForBackup = true
+        desk.loop.after(ms: Self.leaseMs) { [weak self] in if self?.cut == id { self?.open() } }
+    }
+
+    private func open() {
+        (lastCut, cut, settled, holdsCommits) = (cut, nil, nil, false)
+        for work in exchange(&held, with: []) { work() }
+        desk.pause.holdsForBackup = false
+    }
+}
+
+extension ClientSession {
+    /// Whether a command or a block that is no transaction has begun its writes.
+    fileprivate var isWritingKeyByKey: Bool {
+        transaction.execution?.writesKeyByKey == true
+            || (pending.writingPlans + orphanedPlans).contains { progress in
+                let plan = progress.plan
+                guard !plan.isTransaction, !plan.isSingleOperation else { return false }
+                guard blocked?.progress !== progress else {
+                    return progress.missing > 0 && !plan.keysOfAttempt.isEmpty
+                }
+                return plan.runsAlone || progress.replies.count > 1
+            }
+    }
+}

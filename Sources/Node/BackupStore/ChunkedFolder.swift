@@ -1,0 +1,180 @@
+public import MartletBackups
+internal import MartletEssentials
+internal import MartletPlatform
+public import MartletStorage
+
+/// One member's backups in an object store.
+///
+///     chunks/SHA-256      a piece of a file, shared by all backups that have it
+///     manifests/NUMBER    the SHA-256 of the rest, a newline, and a `BackupManifest`
+///     complete/NUMBER     the same without files, once all members have stored their manifests
+///
+/// Objects are written in this order, and removed in the reverse.
+public struct ChunkedFolder {
+    /// Is told of each chunk: its size, and whether it was transferred.
+    public typealias Progress = (_ bytes: Int, _ isCopied: Bool) throws(StorageError) -> Void
+
+    public let name: String
+    let store: any ObjectStore
+
+    public init(_ name: String, in store: any ObjectStore) {
+        (self.name, self.store) = (name, store)
+    }
+
+    public var title: String { store.title + "/" + name }
+
+    // MARK: Reading
+
+    private func numbers(in kind: String) throws(StorageError) -> [Int] {
+        try store.list("\(name)/\(kind)/").keys.compactMap { UInt32($0).map(Int.init) }.sorted()
+    }
+
+    /// Of all backups, also the pending and the damaged.
+    public func numbers() throws(StorageError) -> [Int] {
+        Set(try numbers(in: "manifests") + numbers(in: "complete")).sorted()
+    }
+
+    /// Nil if it is missing or corrupt.
+    private func read(_ kind: String, _ number: Int) throws(StorageError) -> BackupManifest? {
+        let lines =
+            try store.get("\(name)/\(kind)/\(number)")?.split(separator: 0x0A, maxSplits: 1).map(
+                Array.init) ?? []
+        guard lines.count == 2, lines[0].elementsEqual(digest(of: lines[1]).utf8) else {
+            return nil
+        }
+        return (try? JSON(parsing: lines[1])).flatMap(BackupManifest.init(json:))
+    }
+
+    public func manifest(_ number: Int) throws(StorageError) -> BackupManifest {
+        if let manifest = try read("manifests", number) { return manifest }
+        throw .corrupt(reason: "\(title): manifests/\(number) is missing or corrupt")
+    }
+
+    /// Oldest first. It reads no chunk.
+    public func parts() throws(StorageError) -> [BackupPart] {
+        let (complete, all) = (try numbers(in: "complete"), try numbers())
+        let sizes = all.isEmpty ? [:] : try store.list(name + "/chunks/")
+        return try all.map { number throws(StorageError) in
+            var (manifest, damage) = (try read("manifests", number), String?.none)
+            if let files = manifest?.files {
+                damage = files.lazy.compactMap { Self.missingChunk(of: $0, sizes) }.first.map {
+                    "chunks/\($0) is missing or truncated"
+                }
+            } else {
+                (manifest, damage) = (
+                    try read("complete", number), "manifests/\(number) is missing or corrupt"
+                )
+            }
+            var part = BackupPart(
+                folder: name, number: number, time: manifest?.time ?? .max, note: manifest?.note,
+                files: manifest?.files.count ?? 0, bytes: manifest?.size ?? 0, damage: damage)
+            part.isPending = !complete.contains(number)
+            return part
+        }
+    }
+
+    private static func missingChunk(of file: BackupManifest.File, _ sizes: [String: Int])
+        -> String?
+    {
+        zip(file.chunks, file.ranges).first { sizes[$0] != $1.count }?.0
+    }
+
+    func chunk(_ hash: String) throws(StorageError) -> [UInt8] {
+        guard let bytes = try store.get("\(name)/chunks/\(hash)") else {
+            throw .corrupt(reason: "\(title)/chunks/\(hash) is missing")
+        }
+        guard digest(of: bytes) == hash else {
+            throw .corrupt(
+                reason:
+                    "\(title)/chunks/\(hash) is corrupt (once it is deleted, the next backup stores it again)"
+            )
+        }
+        return bytes
+    }
+
+    public func verify(_ manifest: BackupManifest, _ progress: Progress) throws(StorageError) {
+        for hash in manifest.files.flatMap(\.chunks) { try progress(try chunk(hash).count, true) }
+    }
+
+    /// - Parameter directory: exists and is empty.
+    public func extract(_ manifest: BackupManifest, to directory: String, _ progress: Progress)
+        throws(StorageError)
+    {
+        for file in manifest.files {
+            let output = try withFiles { () throws(PlatformError) in
+                try SequentialFile(directory + "/" + file.name, for: .creating)
+            }
+            for hash in file.chunks {
+                let bytes = try chunk(hash)
+                try withFiles { () throws(PlatformError) in try output.write(bytes) }
+                try progress(bytes.count, true)
+            }
+            try withFiles(output.synchronize)
+        }
+    }
+
+    // MARK: Writing
+
+    private func write(_ manifest: BackupManifest, _ kind: String, _ number: Int)
+        throws(StorageError)
+    {
+        let text = Array(manifest.json.text.utf8)
+        try store.put("\(name)/\(kind)/\(number)", digest(of: text).utf8 + [0x0A] + text)
+    }
+
+    /// Stores the chunks that the folder lacks, and then a manifest.
+    ///
+    /// - Parameter header: a manifest without files.
+    public func upload(
+        _ pinned: PinnedFiles, as header: BackupManifest, number: Int, _ progress: Progress
+    ) throws(StorageError) {
+        var (manifest, sizes) = (header, try store.list(name + "/chunks/"))
+        let previous = try read("manifests", try numbers(in: "manifests").last ?? 0)?.files ?? []
+        let known = Dictionary(previous.map { ($0.identity, $0) }) { $1 }
+        for source in pinned.files {
+            var file = BackupManifest.File(
+                name: source.name, size: source.size, identity: pinned.identity(of: source))
+            if file.identity != nil, let same = known[file.identity],
+                Self.missingChunk(of: same, sizes) == nil
+            {
+                manifest.files.append(same)
+                try progress(file.size, false)
+                continue
+            }
+            for range in file.ranges {
+                let bytes = try pinned.read(source, range)
+                let hash = digest(of: bytes)
+                let isNew = sizes.updateValue(bytes.count, forKey: hash) != bytes.count
+                if isNew { try store.put("\(name)/chunks/\(hash)", bytes) }
+                file.chunks.append(hash)
+                try progress(bytes.count, isNew)
+            }
+            try pinned.verify(source)
+            guard pinned.identity(of: source) == file.identity else {
+                throw .refused(reason: "\(file.name) has changed while it was copied: try again")
+            }
+            manifest.files.append(file)
+        }
+        try write(manifest, "manifests", number)
+    }
+
+    public func commit(_ header: BackupManifest, number: Int) throws(StorageError) {
+        try write(header, "complete", number)
+    }
+
+    /// Its chunks stay until `collectGarbage`.
+    public func remove(_ number: Int) throws(StorageError) {
+        for kind in ["complete", "manifests"] { try store.delete("\(name)/\(kind)/\(number)") }
+    }
+
+    /// Deletes the chunks that no manifest names. It must not run beside an upload to this folder.
+    public func collectGarbage() throws(StorageError) {
+        var unused = Set(try store.list(name + "/chunks/").keys.filter(BackupLocation.isPlain))
+        for number in try numbers() {
+            // It may be from a later release, or be put back.
+            guard let manifest = try read("manifests", number) else { return }
+            unused.subtract(manifest.files.flatMap(\.chunks))
+        }
+        for hash in unused { try store.delete("\(name)/chunks/\(hash)") }
+    }
+}

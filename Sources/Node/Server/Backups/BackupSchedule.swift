@@ -1,0 +1,113 @@
+internal import MartletAdmin
+internal import MartletBackups
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletSessions
+internal import MartletSettings
+internal import Synchronization
+
+/// Makes the scheduled backups, on a thread of its own.
+///
+/// There is no election. A node waits longer the more members with lower numbers it can reach, and
+/// for as long as another is giving it orders. If two start together, one finds a member busy.
+final class BackupSchedule: BackupTransport, Sendable {
+    private static let staggerSeconds = 5
+    private static let retrySecondsMax = 60
+    private static let timeoutMs: UInt64 = 10_000
+
+    private let keeper: BackupKeeper
+    private let stopped = Latch<Void>()
+    private let thread = WorkerPool(name: "backup-timer", threads: 1, queueMax: 1)
+    private var services: NodeServices { keeper.services }
+
+    init(_ keeper: BackupKeeper) { self.keeper = keeper }
+
+    func start() {
+        _ = thread.submit { [self] in
+            var retryNs: UInt64 = 0
+            while stopped.wait(timeoutMs: 1000) == nil {
+                keeper.releaseUnusedPin()
+                let configuration = services.configuration.current
+                guard SystemClock.monotonicNs() >= retryNs, isDue(configuration) else { continue }
+                run(configuration)
+                retryNs =
+                    SystemClock.monotonicNs() + UInt64(
+                        min(configuration.backupPeriodSeconds / 2, Self.retrySecondsMax))
+                    * 1_000_000_000
+            }
+        }
+    }
+
+    /// It does not touch the storage, so nothing waits for its thread.
+    func stop() { stopped.open(()) }
+
+    private func isDue(_ configuration: Configuration) -> Bool {
+        guard !configuration.backupDestination.isEmpty, services.unreadiness == nil else {
+            return false
+        }
+        let rank = services.reachability.current.reachable.count { $0.rawValue < keeper.node }
+        let idleNs = keeper.state.withLock {
+            $0.report.isUnderWay ? 0 : SystemClock.monotonicNs() - $0.askedNs
+        }
+        // After a step of the clock, the last one may seem to lie in the future.
+        let age = abs(keeper.history.nowSeconds - keeper.history.times.withLock { $0.scheduled })
+        let delay = rank * Self.staggerSeconds
+        return age >= configuration.backupPeriodSeconds + delay && idleNs / 1_000_000_000 > delay
+    }
+
+    private func run(_ configuration: Configuration) {
+        let topology = services.reachability.current.topology
+        var run = BackupRun(
+            configuration.backupDestination, cluster: topology.clusterID.description,
+            nodes: topology.activeMembers.map { Int($0.number.rawValue) }, self)
+        do throws(BackupRun.Failure) {
+            guard topology.featureLevel >= .consistentBackups else {
+                throw BackupRun.Failure(
+                    FeatureLevel.consistentBackups.refusal(
+                        of: "a scheduled backup", at: topology.featureLevel))
+            }
+            let made = try run.make(
+                named: nil, keeping: configuration.backupsKept, isAtOneInstant: true)
+            services.log.info(
+                "a scheduled backup is complete",
+                [
+                    "name": .text(made.name), "members": .integer(made.reports.count),
+                    "pause_ms": .integer(made.pauseMs ?? 0),
+                ])
+        } catch {
+            keeper.history.failures.add(1, ordering: .relaxed)
+            services.log.error("a scheduled backup has failed", ["reason": .text(error.reason)])
+        }
+    }
+
+    // MARK: BackupTransport
+
+    var newName: String { SystemClock.stamp }
+
+    func pause(ms: Int, _ reports: [JSON]) { _ = stopped.wait(timeoutMs: UInt64(ms)) }
+
+    func ask(_ node: Int, _ method: String, _ order: JSON?) throws(BackupRun.Failure) -> JSON {
+        guard stopped.wait(timeoutMs: 0) == nil else {
+            throw BackupRun.Failure("the schedule's node is stopping")
+        }
+        let (words, latch) = (
+            [BackupKeeper.word, Array(method.utf8), Array((order ?? .null).text.utf8)],
+            Latch<Reply>()
+        )
+        if node == keeper.node {
+            latch.open(keeper.serve(words[1], words[2]))
+        } else {
+            services.onDesk(0) {
+                $0.ask(NodeNumber(rawValue: UInt16(node)), words, timeoutMs: Self.timeoutMs) {
+                    latch.open($0 ?? .null)
+                }
+            }
+        }
+        let reply = latch.wait(timeoutMs: 2 * Self.timeoutMs)
+        if case .bulk(let text) = reply, let report = try? JSON(parsing: text) { return report }
+        throw BackupRun.Failure(reply?.errorLine?.message ?? "no response")
+    }
+}

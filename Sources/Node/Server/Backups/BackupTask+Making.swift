@@ -1,0 +1,184 @@
+internal import MartletAdmin
+internal import MartletBackupStore
+internal import MartletBackups
+internal import MartletEssentials
+internal import MartletLogging
+internal import MartletMembership
+internal import MartletPlatform
+internal import MartletSessions
+internal import MartletSettings
+internal import MartletStorage
+internal import Synchronization
+
+extension BackupTask {
+    /// The pauses between them add up to 16 s, which outlasts a script and a failover.
+    private static let cutsMax = 10
+    private static let cutTimeoutMs: UInt64 = 10_000
+
+    private func refusal(_ reason: String, _ cause: BackupReport.Cause) -> StorageError {
+        report { $0.cause = cause }
+        return .refused(reason: reason)
+    }
+
+    func prepare(_ name: String) throws(StorageError) {
+        // A restore of all members would merge its deleted values back in.
+        guard services.isVerified else {
+            throw refusal(
+                "this node has unverified partitions: wait until it is ready", .unverified)
+        }
+        guard try !ownParts().contains(where: { $0.note?.name == name && !$0.isPending }) else {
+            throw refusal("\(folder.title) already has a backup '\(name)'", .nameTaken)
+        }
+        try noteCopied(0, isCopied: false)
+        // Later backups share an SST file, but would copy the WAL's contents again.
+        try services.database.flush()
+    }
+
+    func cut(_ members: [Int]) throws(StorageError) {
+        let numbers = members.map { NodeNumber(rawValue: UInt16($0)) }
+        var (random, reason) = (SeededRandom.fromSystem(), "")
+        for attempt in 0..<Self.cutsMax {
+            try pause(ns: attempt == 0 ? 0 : min(60_000_000 << UInt64(attempt), 3_000_000_000))
+            // It has to be exact as a JSON number.
+            let (id, latch) = (random.next() >> 12 + 1, Latch<BackupCut.Outcome>())
+            services.onDesk(0) { BackupCut.make(id, of: numbers, from: $0, done: latch.open) }
+            switch latch.wait(timeoutMs: Self.cutTimeoutMs)
+                ?? .failed("the event loop does not respond")
+            {
+            case .made(let pauseMs):
+                return report { ($0.figures["cut"], $0.figures["pause_ms"]) = (Int(id), pauseMs) }
+            case .refused(let reason): throw .refused(reason: reason)
+            case .failed(let failure): reason = failure
+            }
+            services.log.info(
+                "the pause of writes for a backup has failed", ["reason": .text(reason)])
+        }
+        throw .refused(reason: "writes could not be paused in \(Self.cutsMax) attempts: \(reason)")
+    }
+
+    func upload(_ name: String, cut: Int, members: [Int]) throws(StorageError) {
+        guard let pin = keeper.state.withLock({ $0.pin?.cut == cut ? $0.pin.take() : nil }) else {
+            throw .refused(reason: "its files are no longer pinned: run the backup again")
+        }
+        try upload(pin, note(name, epoch: pin.epoch, members: members))
+    }
+
+    private func note(_ name: String, epoch: UInt64, members: [Int]) -> BackupNote {
+        BackupNote(
+            name: name, cluster: topology.clusterID.description, node: keeper.node, epoch: epoch,
+            members: members)
+    }
+
+    private func upload(_ pin: BackupKeeper.Pin, _ note: BackupNote) throws(StorageError) {
+        var note = note
+        note.cut = pin.cut
+        let (parts, size) = (try ownParts(), pin.files.files.reduce(0) { $0 + $1.size })
+        let upload = BackupKeeper.Upload(
+            header: BackupManifest(note: note, time: pin.time),
+            number: (parts.map(\.number).max() ?? 0) + 1, directory: order.directory)
+        report { $0.figures["total_bytes"] = size }
+        do throws(StorageError) {
+            try folder.chunked.upload(
+                pin.files, as: upload.header, number: upload.number, noteCopied)
+        } catch {
+            // Otherwise its chunks stay for the next attempt.
+            if case .full = error { try folder.chunked.collectGarbage() }
+            throw error
+        }
+        keeper.state.withLock { $0.upload = upload }
+        show(
+            parts + [
+                BackupPart(
+                    folder: "", number: upload.number, time: pin.time, note: note,
+                    files: pin.files.files.count, bytes: size)
+            ])
+    }
+
+    func commit(_ cut: Int?) throws(StorageError) {
+        guard let upload = keeper.state.withLock({ $0.upload }), upload.header.note.cut == cut,
+            upload.directory == order.directory
+        else {
+            throw .refused(reason: "it has not uploaded this backup")
+        }
+        try folder.chunked.commit(upload.header, number: upload.number)
+        report { $0.name = upload.header.note.name }
+        if cut != nil { keeper.history.note(time: upload.header.time, in: order.directory) }
+        do throws(StorageError) {
+            try folder.chunked.collectGarbage()
+            show(try folder.parts())
+        } catch {
+            services.log.warn(
+                "unused chunks of backups were not removed", ["reason": .text(error.reason)])
+        }
+    }
+
+    /// Deletions free no space during a backup.
+    private func noteCopied(_ bytes: Int, isCopied: Bool) throws(StorageError) {
+        guard services.database.spaceState == .ample else {
+            throw .full(reason: "this node's own disk is nearly full")
+        }
+        try noteRead(bytes, isCopied: isCopied)
+    }
+
+    // MARK: Without a cut
+
+    /// A partition that has moved is only with its new replicas, so such backups of several members
+    /// are complete together only if all were made under one topology.
+    func makeAlone(_ name: String) throws(StorageError) {
+        if store.directory == nil { try requireLevel(for: "a backup to S3") }
+        try prepare(name)
+        let before = topology
+        let note = note(
+            name, epoch: before.epoch, members: before.activeMembers.map { Int($0.number.rawValue) }
+        )
+        guard before.featureLevel >= .consistentBackups else {
+            return try makeInEarlierFormat(note)
+        }
+        let pin = try keeper.makePin(for: nil, epoch: note.epoch)
+        try checkEpoch(of: note)
+        try upload(pin, note)
+        try commit(nil)
+    }
+
+    private func checkEpoch(of note: BackupNote) throws(StorageError) {
+        guard topology.epoch != note.epoch else { return }
+        throw refusal("the topology changed during the backup: run it again", .topologyChanged)
+    }
+
+    /// The previous release must be able to restore it.
+    private func makeInEarlierFormat(_ note: BackupNote) throws(StorageError) {
+        guard try folder.chunked.numbers().isEmpty else {
+            throw .refused(reason: "\(folder.title) has backups of a higher feature level")
+        }
+        let (files, floor) = (
+            try BackupFolder.openToAdd(folder.title), services.configuration.current.diskFloorBytes
+        )
+        try files.add(services.database, note: note.json.text) { [self, path = files.path] bytes in
+            do throws(StorageError) {
+                guard (try? FileSystem.freeBytes(at: path)) ?? .max >= floor else {
+                    throw .full(reason: "\(path): less than 'disk-floor' is free there")
+                }
+                try noteCopied(bytes, isCopied: true)
+                return true
+            } catch {
+                _ = keeper.stop(error.reason)
+                return false
+            }
+        }
+        guard let backup = files.all.last else {
+            throw .corrupt(reason: "\(files.path) has lost the backup")
+        }
+        do throws(StorageError) {
+            try checkEpoch(of: note)
+            // From here on a shutdown does not wait.
+            report { $0.state = .checking }
+            // Copying notices neither a corrupt block nor a corrupt file of an earlier backup.
+            try files.verify(backup, madeOf: services.database) { () throws(StorageError) in
+                try pause(ns: 0)
+            }
+        } catch {
+            try files.remove(backup)
+            throw error
+        }
+    }
+}

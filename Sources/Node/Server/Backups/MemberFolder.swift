@@ -1,0 +1,112 @@
+internal import MartletBackupStore
+internal import MartletBackups
+internal import MartletSettings
+internal import MartletStorage
+
+/// One member's backups, in chunks or in the format of feature levels 1 to 3. Both kinds share one
+/// sequence of numbers.
+struct MemberFolder {
+    let chunked: ChunkedFolder
+    private let hasEarlierFormat: Bool
+
+    init(_ name: String, in store: any ObjectStore) {
+        chunked = ChunkedFolder(name, in: store)
+        hasEarlierFormat = store.directory != nil && BackupFolder.isThere(in: chunked.title)
+    }
+
+    var title: String { chunked.title }
+
+    static func store(
+        at text: String, _ configuration: Configuration, isCancelled: @escaping () -> Bool
+    ) throws(StorageError) -> any ObjectStore {
+        guard BackupLocation.isBucket(text) else {
+            return DirectoryStore(text, freeBytesMin: configuration.diskFloorBytes)
+        }
+        guard case .bucket(let bucket, let prefix) = BackupLocation(text) else {
+            throw .refused(reason: "the location must be " + BackupLocation.rule)
+        }
+        var settings = S3Store.Settings()
+        (settings.endpoint, settings.region) = (configuration.s3Endpoint, configuration.s3Region)
+        (settings.credentialsFile, settings.caFile) = (
+            configuration.s3CredentialsFile, configuration.s3CAFile
+        )
+        return try S3Store(bucket: bucket, prefix: prefix, settings, isCancelled: isCancelled)
+    }
+
+    /// The backups of all members.
+    ///
+    /// - Parameter isCopy: accepts further folders, which have other names than members give them.
+    static func parts(in store: any ObjectStore, isCopy: (String) -> Bool = { _ in false })
+        throws(StorageError) -> [BackupPart]
+    {
+        var parts: [BackupPart] = []
+        for name in try store.list("").keys.sorted() {
+            if BackupPart.node(ofFolder: name) != nil {
+                parts += try MemberFolder(name, in: store).parts()
+            } else if isCopy(name) {
+                // It may be anything, such as `lost+found`.
+                parts += (try? MemberFolder(name, in: store).parts()) ?? []
+            }
+        }
+        return parts
+    }
+
+    /// Oldest first.
+    func parts() throws(StorageError) -> [BackupPart] {
+        var earlier: [BackupPart] = []
+        do throws(StorageError) {
+            if hasEarlierFormat { earlier = try BackupFolder.open(title).parts }
+        } catch {
+            // A damaged backup of unknown age, which may be the newest.
+            earlier = [
+                BackupPart(
+                    folder: chunked.name, number: 0, time: .max, note: nil, damage: error.reason)
+            ]
+        }
+        return try earlier + chunked.parts()
+    }
+
+    /// Nil if that backup is in chunks.
+    private func earlier(_ number: Int) throws(StorageError) -> (
+        folder: BackupFolder, backup: Backup
+    )? {
+        guard hasEarlierFormat, try !chunked.numbers().contains(number) else { return nil }
+        let folder = try BackupFolder.open(title)
+        return (folder, try folder.backup(numbered: number))
+    }
+
+    func verify(_ number: Int, _ progress: ChunkedFolder.Progress) throws(StorageError) {
+        if try !verifyEarlier(number, progress) {
+            try chunked.verify(chunked.manifest(number), progress)
+        }
+    }
+
+    /// Returns false for chunks, which are verified whenever they are read.
+    @discardableResult
+    func verifyEarlier(_ number: Int, _ progress: ChunkedFolder.Progress) throws(StorageError)
+        -> Bool
+    {
+        guard let (folder, backup) = try earlier(number) else { return false }
+        try folder.verify(backup) { () throws(StorageError) in try progress(0, false) }
+        return true
+    }
+
+    func extract(_ number: Int, to directory: String, _ progress: ChunkedFolder.Progress)
+        throws(StorageError)
+    {
+        if let (folder, backup) = try earlier(number) {
+            return try folder.extract(backup, to: directory)
+        }
+        try chunked.extract(chunked.manifest(number), to: directory, progress)
+    }
+
+    func open(_ number: Int, _ cache: ChunkCache) throws(StorageError) -> BackupDatabase {
+        if let (folder, backup) = try earlier(number) { return try folder.database(of: backup) }
+        return try cache.open(chunked.manifest(number), in: chunked)
+    }
+
+    func remove(_ number: Int) throws(StorageError) {
+        guard let backup = try earlier(number)?.backup else { return try chunked.remove(number) }
+        try BackupFolder.openToAdd(title).remove(backup)
+    }
+}

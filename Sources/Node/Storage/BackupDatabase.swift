@@ -1,0 +1,105 @@
+internal import Glibc
+internal import MartletCRocksDBEvents
+public import MartletRecords
+
+/// One member's backup, opened in place as a read-only database. For one thread at a time.
+@safe public final class BackupDatabase {
+    public typealias Reading = (_ file: String, Range<Int>) throws(StorageError) -> [UInt8]
+
+    /// What the C functions get in place of closures.
+    private final class Callbacks {
+        let read: Reading
+        var visit: (Record) -> Bool = { _ in false }
+        var failure: StorageError?
+
+        init(_ read: @escaping Reading) { self.read = read }
+
+        static func at(_ context: UnsafeMutableRawPointer?) -> Callbacks {
+            guard let context = unsafe context else { fatalError("a callback has no context") }
+            return unsafe Unmanaged.fromOpaque(context).takeUnretainedValue()
+        }
+    }
+
+    /// What errors call it.
+    public let title: String
+    private let callbacks: Callbacks
+    private let pointer: OpaquePointer
+
+    /// Reads its MANIFEST and WAL.
+    public init(_ title: String, files: [(name: String, size: Int)], read: @escaping Reading)
+        throws(StorageError)
+    {
+        (self.title, callbacks) = (title, Callbacks(read))
+        unsafe pointer = martlet_reader_create(Unmanaged.passUnretained(callbacks).toOpaque()) {
+            context, name, offset, size, bytes in
+            guard let name = unsafe name, size > 0 else { return true }
+            let callbacks = unsafe Callbacks.at(context)
+            do throws(StorageError) {
+                if let failure = callbacks.failure { throw failure }
+                let found = try callbacks.read(
+                    unsafe String(cString: name), Int(offset)..<Int(offset) + size)
+                unsafe bytes?.copyMemory(from: found, byteCount: min(size, found.count))
+            } catch {
+                callbacks.failure = error
+            }
+            return callbacks.failure == nil
+        }
+        for file in files { unsafe martlet_reader_add_file(pointer, file.name, UInt64(file.size)) }
+        unsafe try check(martlet_reader_open(pointer))
+        if let version = try self.read(FormatVersion.key, from: .meta).map(FormatVersion.decode),
+            version > FormatVersion.current
+        {
+            throw .refused(
+                reason: "\(title) was made by a later release, with format version \(version)")
+        }
+    }
+
+    deinit { unsafe martlet_reader_destroy(pointer) }
+
+    /// Visits the records from `start` on, until `visit` returns false.
+    public func scan(_ family: Family, from start: [UInt8], _ visit: (Record) -> Bool)
+        throws(StorageError)
+    {
+        let defect: StatusPointer = withoutActuallyEscaping(visit) { visit in
+            callbacks.visit = visit
+            defer { callbacks.visit = { _ in false } }
+            return unsafe martlet_reader_scan(
+                pointer, family.name, start, start.count,
+                Unmanaged.passUnretained(callbacks).toOpaque()
+            ) { context, key, keySize, value, valueSize in
+                unsafe Callbacks.at(context).visit(
+                    Record(
+                        key: [UInt8](UnsafeRawBufferPointer(start: key, count: keySize)),
+                        value: [UInt8](UnsafeRawBufferPointer(start: value, count: valueSize))))
+            }
+        }
+        unsafe try check(defect)
+    }
+
+    public func read(_ key: [UInt8], from family: Family) throws(StorageError) -> [UInt8]? {
+        var value: [UInt8]?
+        try scan(family, from: key) { record in
+            if record.key == key { value = record.value }
+            return false
+        }
+        return value
+    }
+
+    private func check(_ defect: StatusPointer) throws(StorageError) {
+        let status = unsafe RocksDBStatus(taking: defect)
+        if let failure = callbacks.failure.take() { throw failure }
+        if let status { throw .corrupt(reason: "\(title): \(status.text)") }
+    }
+
+    /// Exactly these bytes of a local file.
+    public static func read(_ path: String, _ range: Range<Int>) throws(StorageError) -> [UInt8] {
+        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
+        guard descriptor >= 0 else { throw .io(reason: DataDirectory.failure("open", path)) }
+        defer { close(descriptor) }
+        var bytes = [UInt8](repeating: 0, count: range.count)
+        let count = unsafe pread(descriptor, &bytes, range.count, range.lowerBound)
+        guard count >= 0 else { throw .io(reason: DataDirectory.failure("read", path)) }
+        guard count == range.count else { throw .corrupt(reason: "\(path) is truncated") }
+        return bytes
+    }
+}

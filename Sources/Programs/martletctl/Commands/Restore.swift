@@ -1,0 +1,79 @@
+internal import MartletBackups
+internal import MartletEssentials
+internal import MartletPlatform
+
+extension Subcommand {
+    static let restore = Subcommand(
+        name: "restore", synopsis: "restore DIRECTORY ...",
+        summary: "Write keys of a backup into the running cluster.",
+        details: """
+            The node that is asked reads all members' folders in DIRECTORY, a path or
+            s3://BUCKET/PREFIX, and writes the selected keys as a client would. It deletes no key.
+            DIRECTORY@NAME selects an older backup, and DIRECTORY@2026-12-30T14:05 the last one up
+            to that time in UTC.
+
+              --prefix PREFIX      the keys that begin with PREFIX
+              --database NUMBER    the keys of this database
+              --all                all keys
+              --replace            also overwrite the keys that exist
+
+            It continues if martletctl exits. 'martletctl backup --stop' cancels it.
+            """,
+        run: { invocation throws(Failure) in
+            let (directory, order) = try restoreOrder(invocation.words[...])
+            let members = try BackupMembers(invocation.client, awaitsMoves: false)
+            // An earlier release would take the order for another.
+            guard members.canCut else {
+                throw .failed("a restore into a running cluster needs feature level 4")
+            }
+            return try members.run(in: directory, isLocal: true) { run throws(BackupRun.Failure) in
+                guard let report = try run.perform(order).first else {
+                    throw BackupRun.Failure("the node is no member")
+                }
+                guard !invocation.wantsJSON else { return report.text + "\n" }
+                let (restored, skipped) = (
+                    report["keys_restored"]?.integer ?? 0, report["keys_skipped"]?.integer ?? 0
+                )
+                return
+                    "Restored \(Figures.plural(restored, "key")) from backup \(report["name"]?.string ?? "").\n"
+                    + (skipped > 0
+                        ? "Skipped \(Figures.plural(skipped, "existing key")): see --replace.\n"
+                        : "")
+            }
+        })
+
+    private static func restoreOrder(_ all: ArraySlice<String>) throws(Failure) -> (
+        directory: String, order: JSON
+    ) {
+        var (words, fields) = (all, [JSON.Member("step", "restore")])
+        var (source, isSelected) = (RestorePlan.Source?.none, false)
+        while let word = words.popFirst() {
+            switch word {
+            case "--all": break
+            case "--replace": fields.append(JSON.Member("replace", true))
+            case "--prefix":
+                fields.append(
+                    JSON.Member("prefix", .string(try BackupWords.value(of: word, &words))))
+            case "--database":
+                guard let number = Int(try BackupWords.value(of: word, &words)) else {
+                    throw .usage("'--database' needs a number")
+                }
+                fields.append(JSON.Member("database", .integer(number)))
+            default:
+                guard !word.hasPrefix("-"), source == nil else {
+                    throw .usage("usage: martletctl restore DIRECTORY ...")
+                }
+                source = RestorePlan.Source(word, isFolder: word.last { "@/".contains($0) } == "/")
+            }
+            isSelected = isSelected || ["--all", "--prefix", "--database"].contains(word)
+        }
+        guard let source, isSelected, Set(fields.map(\.name)).count == fields.count else {
+            throw .usage("'restore' needs a backup, and --all or one --prefix or --database")
+        }
+        try BackupWords.check(location: source.path)
+        return (
+            source.path,
+            .object(fields + (source.name.map { [JSON.Member("name", .string($0))] } ?? []))
+        )
+    }
+}

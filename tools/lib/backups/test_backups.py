@@ -1,0 +1,295 @@
+"""Backups of real nodes to an S3 server. tools/check-backups runs these tests."""
+
+import contextlib
+import itertools
+import json
+import os
+import random
+import re
+import shutil
+import tempfile
+import time
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import boto3
+from botocore.exceptions import BotoCoreError, ClientError
+from releases.nodes import HOST, Connection, Nodes, form_cluster, wait_for, wait_until_healthy
+
+from . import bank, stores
+
+BINARIES = Path(os.environ["BINARIES"])
+WEED = os.environ.get("WEED")
+BUCKET = "backups"
+soak_only = unittest.skipUnless(WEED, "needs --soak")
+
+
+def fill(node, count):
+    draw = random.Random(1)
+    values = {f"key:{number}": draw.randbytes(50_000) for number in range(count)}
+    for key, value in values.items():
+        node.call("SET", key, value)
+    return values
+
+
+class Backups(unittest.TestCase):
+    @classmethod
+    def setUpClass(cls):
+        folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
+        cls.port = cls.enterClassContext(stores.server(folder, WEED))
+        cls.s3 = boto3.client(
+            "s3", endpoint_url=f"http://{HOST}:{cls.port}", region_name="us-east-1",
+            aws_access_key_id=stores.KEY, aws_secret_access_key=stores.SECRET)
+
+        def create():
+            with contextlib.suppress(BotoCoreError, ClientError):
+                return cls.s3.create_bucket(Bucket=BUCKET)
+            return None
+
+        wait_for("the S3 server", create)
+
+    def setUp(self):
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.proxy = self.enterContext(contextlib.closing(stores.Proxy(self.port)))
+        self.nodes = self.enterContext(Nodes(self.folder))
+        self.names = (f"node{number}" for number in itertools.count(1))
+        self.url = f"s3://{BUCKET}/{self.folder.name}"
+        self.settings = {
+            "s3-endpoint": f"http://{HOST}:{self.proxy.server_port}",
+            "s3-credentials-file": self.folder / "credentials"}
+        self.use_key(stores.KEY, stores.SECRET)
+
+    def tearDown(self):
+        for log in self.folder.glob("*/log"):
+            self.expect_no_key(log.read_text())
+
+    def expect_no_key(self, text):
+        self.assertNotIn(stores.KEY, text)
+        self.assertNotIn(stores.SECRET, text)
+
+    def use_key(self, key, secret):
+        file = self.folder / "credentials"
+        file.write_text(f"[default]\naws_access_key_id = {key}\naws_secret_access_key = {secret}\n")
+        file.chmod(0o600)
+
+    def node(self):
+        return self.nodes.add(next(self.names))
+
+    def cluster(self, count, settings=None):
+        nodes = [self.node() for _ in range(count)]
+        form_cluster(nodes, BINARIES, self.settings | (settings or {}))
+        wait_for("moves to end", lambda: not nodes[0].get("/v1/transfers")["transfers"])
+        return nodes
+
+    def restored(self, suffix=""):
+        return self.cluster(1, {"restore": self.url + suffix})[0]
+
+    def restore_members(self, nodes):
+        for node in nodes:
+            node.kill()
+            shutil.rmtree(node.data)
+        for number, node in enumerate(nodes, 1):
+            node.launch(BINARIES, self.settings | {"restore": f"{self.url}/node-{number}"})
+        wait_until_healthy(nodes)
+
+    def expect_refusal(self, reason, settings=None, node=None):
+        node = node or self.node()
+        node.launch(BINARIES, self.settings | {"restore": self.url} | (settings or {}))
+        self.assertNotEqual(node.wait_for_exit(), 0)
+        self.assertIn(reason, node.log)
+        self.assertNotIn("restore finished", node.log)
+
+    def expect_failure(self, reason, node, *words):
+        output = node.martletctl(*words, status=1)
+        self.assertIn(reason, output)
+        self.expect_no_key(output + json.dumps(node.get("/v1/backup")))
+
+    def expect_values(self, node, values):
+        self.assertEqual([key for key in values if node.call("GET", key) != values[key]], [])
+
+    def chunks(self):
+        """Of the first member, the largest first."""
+        found = self.s3.list_objects_v2(Bucket=BUCKET, Prefix=f"{self.folder.name}/node-1/chunks/")
+        return [each["Key"] for each in sorted(found["Contents"], key=lambda each: -each["Size"])]
+
+    def sets(self, node):
+        return json.loads(node.martletctl("--json", "backup", "--list", self.url))["sets"]
+
+    def test_totals_hold_in_new_clusters_and_in_restored_members(self):
+        nodes = self.cluster(5)
+        accounts, promised = bank.Bank(nodes[0]), []
+        with accounts.transferring(nodes if WEED else nodes[:2]):
+            for number in range(20 if WEED else 2):
+                promised.append(dict(accounts.acknowledged))
+                nodes[number % 5].martletctl("backup", self.url, "--name", f"b{number}")
+        for number, acknowledged in enumerate(promised):
+            node = self.restored(f"@b{number}")
+            bank.check(node, acknowledged)
+            node.kill()
+        self.restore_members(nodes)
+        bank.check(nodes[3], promised[-1])
+
+    def test_a_minority_may_be_down(self):
+        nodes = self.cluster(3)
+        accounts = bank.Bank(nodes[0])
+        nodes[2].stop()
+        bank.check(nodes[0], {})
+        with accounts.transferring(nodes[:2]):
+            promised = dict(accounts.acknowledged)
+            self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
+        nodes[1].kill()
+        self.expect_failure("no majority", nodes[0], "backup", self.url)
+        bank.check(self.restored(), promised)
+
+    def test_members_of_a_paused_plan_serve(self):
+        nodes = self.cluster(3, {"rebalance": "manual"})
+        values = fill(nodes[0], 64)
+        nodes.append(self.node())
+        nodes[3].start(BINARIES, self.settings | {"join": nodes[0].peer_address})
+        # No move ends while a replica is away.
+        nodes[2].stop()
+        nodes[0].martletctl("commit")
+        wait_for("moves", lambda: "cannot be reached" in nodes[0].martletctl("transfers"))
+        nodes[0].martletctl("pause")
+        nodes[2].start(BINARIES, self.settings)
+        wait_until_healthy(nodes)
+        nodes[0].martletctl("backup", self.url)
+        self.expect_values(self.restored(), values)
+        self.restore_members(nodes)
+        self.expect_values(nodes[3], values)
+        self.assertIn("paused", nodes[0].martletctl("plan"))
+
+    def test_a_backup_resumes_and_survives_a_bad_network(self):
+        [node] = self.cluster(1)
+        values = fill(node, 200)
+        self.proxy.fault = lambda _, __, path: "403" if "/manifests/" in path else None
+        self.expect_failure("does not know the access key", node, "backup", self.url)
+        self.expect_refusal("holds no backup")
+        largest = self.chunks()[0]
+        self.proxy.fault = lambda number, *_: {1: "503", 3: "cut"}.get(number % 7)
+        node.martletctl("backup", self.url)
+        self.assertEqual(self.proxy.stored[f"/{BUCKET}/{largest}"], 1)
+        node.martletctl("backup", "--check", self.url)
+        self.expect_values(self.restored(), values)
+        self.assertGreater(min(self.proxy.faults["503"], self.proxy.faults["cut"]), 3)
+
+    def test_a_failed_restore_never_looks_complete(self):
+        [node] = self.cluster(1)
+        values = fill(node, 200)
+        self.expect_failure("bucket does not exist", node, "backup", "s3://missing/prefix")
+        node.martletctl("backup", self.url)
+        node.kill()
+        self.expect_refusal("bucket does not exist", {"restore": "s3://missing/prefix"})
+        self.expect_refusal("MiB are free", {"disk-floor": shutil.disk_usage(self.folder).total})
+
+        chunk, other = self.chunks()[0], self.node()
+        self.proxy.fault = lambda _, __, path: "503" if chunk in path else None
+        other.launch(BINARIES, self.settings | {"restore": self.url})
+        wait_for("the restore to stall", lambda: self.proxy.faults["503"])
+        other.terminate()
+        self.assertNotEqual(other.wait_for_exit(), 0)
+        self.assertIn("interrupted", other.log)
+        self.expect_refusal("interrupted", {"restore": ""}, other)
+        self.proxy.fault = lambda *_: None
+        other.start(BINARIES, self.settings | {"restore": self.url})
+        self.expect_values(other, values)
+
+        size = self.s3.head_object(Bucket=BUCKET, Key=chunk)["ContentLength"]
+        self.s3.put_object(Bucket=BUCKET, Key=chunk, Body=bytes(size))
+        node.start(BINARIES, self.settings)
+        for reason in ["is corrupt", "is missing"]:
+            text = f"{Path(chunk).name} {reason}"
+            self.expect_failure(text, node, "backup", "--check", self.url)
+            self.expect_failure(text, node, "restore", self.url, "--all")
+            for url in [self.url, self.url + "/node-1"]:
+                self.expect_refusal(text, {"restore": url})
+            self.s3.delete_object(Bucket=BUCKET, Key=chunk)
+        node.martletctl("backup", self.url)
+        node.martletctl("backup", "--check", self.url)
+
+    def test_keys_return_to_a_running_cluster(self):
+        [node] = self.cluster(1)
+        elements = [b"%01000d" % number for number in range(6000)]
+        for start in range(0, len(elements), 1000):
+            node.call("RPUSH", "user:list", *elements[start:start + 1000])
+        node.call("EXPIRE", "user:list", 5000)
+        node.call("MSET", "user:name", "old", "other", "old", "moved", "old")
+        node.call("MOVE", "moved", 3)
+        node.martletctl("backup", self.url)
+        then = self.sets(node)[0]["time"]
+        node.call("FLUSHALL")
+        node.call("SET", "user:name", "new")
+        wait_for("the next second", lambda: time.time() > then + 1.1)
+        node.martletctl("backup", self.url)
+        source = self.url + time.strftime("@%Y-%m-%dT%H:%M:%S", time.gmtime(then))
+
+        self.assertIn("Skipped 1", node.martletctl("restore", source, "--prefix", "user:"))
+        self.assertTrue(node.call("LRANGE", "user:list", 0, -1) == elements)
+        self.assertGreater(node.call("TTL", "user:list"), 4000)
+        self.expect_values(node, {"user:name": b"new", "other": None})
+        node.martletctl("restore", source, "--prefix", "user:", "--replace")
+        self.assertEqual(node.call("LLEN", "user:list"), len(elements))
+        node.martletctl("restore", source, "--database", 3)
+        self.expect_values(node, {"user:name": b"old", "other": None})
+        with contextlib.closing(Connection(node.port)) as connection:
+            connection.call("SELECT", 3)
+            self.assertEqual(connection.call("KEYS", "*"), [b"moved"])
+
+        [first] = self.cluster(1, {"restore": source, "restore-keys": "no"})
+        self.assertEqual(first.call("KEYS", "*"), [])
+        second = self.node()
+        second.start(BINARIES, self.settings | {"join": first.peer_address})
+        self.assertIn("Restored 4 keys", second.martletctl("restore", source, "--all"))
+        self.assertTrue(first.call("LRANGE", "user:list", 0, -1) == elements)
+
+    def test_the_schedule_prunes_and_outlives_a_member(self):
+        self.url = str(self.folder / "backups")
+        nodes = self.cluster(3)
+        for node in nodes:
+            node.call("CONFIG", "SET", "backup-destination", self.url, "backup-period", 1,
+                      "backup-keep", 2)
+
+        def numbers():
+            return [int(path.name) for path in Path(self.url).glob("node-2/complete/[0-9]*")
+                    if path.name.isdigit()]
+
+        wait_for("the first backup to be pruned", lambda: min(numbers(), default=0) > 1)
+        nodes[0].stop()
+        nodes[1].call("SET", "k", "late")
+        last = max(numbers())
+        wait_for("backups without node 1", lambda: max(numbers()) > last + 1)
+        age = re.search(r"\nmartlet_backup_age_seconds (\d+)", nodes[1].request("GET", "/metrics")[2])
+        self.assertLess(int(age[1]), 60)
+        for node in nodes:
+            node.kill()
+        self.expect_values(self.restored(), {"k": b"late"})
+
+    @soak_only
+    def test_a_wrong_key_is_refused(self):
+        [node] = self.cluster(1)
+        node.martletctl("backup", self.url)
+        for key in [(stores.KEY, stores.SECRET + "x"), (stores.KEY + "X", stores.SECRET)]:
+            self.use_key(*key)
+            self.expect_failure("s3-credentials-file", node, "backup", self.url)
+            self.expect_refusal("s3-credentials-file")
+
+    @soak_only
+    def test_a_listing_has_several_pages(self):
+        [node] = self.cluster(1)
+        values = fill(node, 10)
+        node.martletctl("backup", self.url, "--name", "first")
+        # They sort before the real chunks.
+        unused = [f"{self.folder.name}/node-1/chunks/{number:064x}" for number in range(2100)]
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(lambda key: self.s3.put_object(Bucket=BUCKET, Key=key, Body=b"x"), unused))
+        self.expect_values(self.restored(), values)
+        node.martletctl("backup", self.url, "--name", "second")
+        node.martletctl("backup", "--prune", self.url, "--keep", 1)
+        self.assertEqual([each["name"] for each in self.sets(node)], ["second"])
+        self.assertFalse(set(unused) & set(self.chunks()))
+        node.martletctl("backup", "--check", self.url)
+
+
+if __name__ == "__main__":
+    unittest.main()
