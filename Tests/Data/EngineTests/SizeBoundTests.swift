@@ -109,6 +109,16 @@ import Testing
         #expect(try test.ask("SELECT 1; EXISTS c:100") == .integer(1))
     }
 
+    @Test func `a database's cache does not evict the tokens of ONCE`() throws {
+        test.setKeyspace("l:", mode: .linearizable)
+        let call = "DCALL ONCE t UNTIL \(test.cluster.now(1).wallMs + 600_000) DO INCR l:1"
+        #expect(try test.ask(call) == .integer(1))
+        bound(1, of: .database(.zero))
+        #expect(try size() == 0)
+        #expect(try test.ask(call, at: 2) == .integer(1))
+        #expect(try test.ask("GET l:1") == .bulk("1"))
+    }
+
     @Test func `expired keys give their space back`() throws {
         try test.ask("SET c:100 \(Self.value) PX 100")
         bound(10)

@@ -193,11 +193,16 @@ struct IdempotentCall: MultiKeyCommand {
     }
 }
 
+extension KeyRequest {
+    /// What the keys of the records of `DCALL ONCE` begin with.
+    public static let tokenPrefix = Array("martlet:once:".utf8)
+}
+
 extension Glob {
     /// Whether this pattern of an ACL rule gives access to the key. The records of `DCALL ONCE`
     /// hold replies about any key, so a pattern must name them or match all keys.
     public func grants(_ key: [UInt8]) -> Bool {
-        let prefix = "martlet:once:".utf8
+        let prefix = KeyRequest.tokenPrefix
         return matchesAll
             || matches(key) && (!key.starts(with: prefix) || pattern.starts(with: prefix))
     }

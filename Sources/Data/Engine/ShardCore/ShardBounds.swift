@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletEssentials
 internal import MartletHashing
 internal import MartletInjection
@@ -8,7 +9,7 @@ internal import MartletRecords
 /// The cluster's size bounds, and which of them a key counts towards.
 ///
 /// A key has at most one: its keyspace's, or else its database's. A linearizable key is never in a
-/// bound that evicts.
+/// bound that evicts, nor is a record of `DCALL ONCE`, whose command could then run twice.
 struct ShardBounds: Sendable {
     struct Entry: Sendable {
         let bound: SizeBound
@@ -76,8 +77,10 @@ struct ShardBounds: Sendable {
         }
         let own = keyspaces.index(of: key.bytes).flatMap { byKeyspace[$0] }
         guard let index = own ?? byDatabase[database.index] else { return nil }
+        guard all[index].bound.evicts else { return index }
         let isExempt =
-            all[index].bound.evicts && linearizable.contains(key.bytes, in: database, keyspaces)
+            key.bytes.starts(with: KeyRequest.tokenPrefix)
+            || linearizable.contains(key.bytes, in: database, keyspaces)
         return isExempt ? nil : index
     }
 }
