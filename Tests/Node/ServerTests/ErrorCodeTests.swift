@@ -14,6 +14,12 @@ import Testing
         #expect(statistics.errors["E0"] == 1 && statistics.errors.count == 130)
     }
 
+    @Test func `the error of a full size bound has its own label`() {
+        let statistics = ClientStatistics()
+        statistics.noteError("OOM the keyspace exceeds 'size-max' [outcome=not-done]")
+        #expect(ErrorCodes.byLabel(statistics.errors).map(\.key) == ["OOM"])
+    }
+
     @Test(arguments: ["", "NOQUORUM:count=9,x", "a\r\nb", String(repeating: "A", count: 33)])
     func `text that is no name does not reach INFO`(text: String) {
         #expect(ErrorCodes.code(of: text) == "OTHER")

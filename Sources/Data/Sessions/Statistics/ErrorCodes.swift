@@ -15,7 +15,7 @@ public enum ErrorCodes {
     /// The values of the metric's label.
     static let labels = failures.union([
         "BUSYGROUP", "BUSYKEY", "ERR", "EXECABORT", "EXPIRED", "INVALIDOBJ", "NOAUTH", "NOGROUP",
-        "NOPERM", "NOPROTO", "NOSCRIPT", "NOTBUSY", "UNBLOCKED", "UNDERWAY", "WRONGPASS",
+        "NOPERM", "NOPROTO", "NOSCRIPT", "NOTBUSY", "OOM", "UNBLOCKED", "UNDERWAY", "WRONGPASS",
         "WRONGTYPE", other,
     ])
     /// About three times the longest of the server's codes.
