@@ -18,7 +18,9 @@ public enum Invocation: Sendable {
     public var isRecent: Bool {
         switch self {
         case .key(let request): request.operation.isRecent
-        case .plan(let plan): (plan.innerCommand as? StreamRead)?.claims ?? false
+        case .plan(let plan):
+            (plan.innerCommand as? StreamRead)?.claims
+                ?? (plan.innerCommand as? SingleRequest)?.request.operation.isRecent ?? false
         case .session, .failure: false
         }
     }

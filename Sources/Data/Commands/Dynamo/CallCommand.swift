@@ -49,7 +49,8 @@ enum CallCommand {
     }
 }
 
-private struct SingleRequest: MultiKeyCommand {
+/// A single-key command as the plan of `DCALL ONCE`.
+struct SingleRequest: MultiKeyCommand {
     let request: KeyRequest
 
     var runsAlone: Bool { false }
