@@ -51,6 +51,16 @@ import Testing
         #expect(try ask([["EXISTS"] + keys], cluster) == .integer(0))
     }
 
+    @Test func `a deletion that would lock too many bytes runs key by key, and is counted`() throws
+    {
+        let cluster = try makeCluster(nodes: 1)
+        let keys = (0..<5).map { "k\($0)" }
+        for key in keys { try #require(try !grow([key], to: 16_000_000, cluster).isError) }
+        #expect(try ask([["UNLINK"] + keys], cluster) == .integer(5))
+        let desk = try #require(cluster[1].process).sessions.hosts[0].desk
+        #expect(desk.statistics.fallbacks[.tooLarge] == 1)
+    }
+
     @Test(arguments: [
         "SUNIONSTORE k k", "MULTI; SUNIONSTORE k k; EXEC", "WATCH k; MULTI; SADD k b; EXEC",
     ])
