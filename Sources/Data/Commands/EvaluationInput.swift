@@ -160,6 +160,22 @@ public struct EvaluationInput: Sendable {
                 + "collection in parts")
     }
 
+    /// 384 MiB by default: all of any collection that is kept in memory.
+    private var removalSizeMax: Int { 6 * min(replySizeMax, .max / 6) }
+
+    /// How many elements one command may remove one by one. Its write names each of them.
+    var removalCountMax: Int {
+        guard let cells = typed?.object.cellCount, size > removalSizeMax else { return .max }
+        return max(1, removalSizeMax / max(1, size / max(1, cells)))
+    }
+
+    func checkRemoval(elements count: Int) throws(CommandFailure) {
+        guard count > removalCountMax else { return }
+        throw CommandFailure(
+            "ERR the command would remove more than \(removalSizeMax) bytes: remove at most "
+                + "\(removalCountMax) elements at a time")
+    }
+
     /// Identifies the state of a large collection; nil below feature level 4.
     var version: [UInt8]? {
         guard let object = typed?.object, object.isPaged, size > 1 << 20 else { return nil }

@@ -15,6 +15,8 @@ public struct ReplyBudget: Sendable {
 
     init(sizeMax: Int) { self.sizeMax = sizeMax }
 
+    var valuesMax: Int { sizeMax / Self.bytesPerValue }
+
     /// The error that stands in for a reply that is too large.
     public static func error(sizeMax: Int, _ outcome: ErrorOutcome) -> Reply {
         let failure = CommandFailure.replyTooLarge(sizeMax: sizeMax)
@@ -26,9 +28,8 @@ public struct ReplyBudget: Sendable {
         bytes += size
         values += count
         guard bytes <= sizeMax else { throw .replyTooLarge(sizeMax: sizeMax) }
-        guard values <= sizeMax / Self.bytesPerValue else {
-            throw CommandFailure(
-                "ERR reply exceeds maximum allowed size (\(sizeMax / Self.bytesPerValue) values)")
+        guard values <= valuesMax else {
+            throw CommandFailure("ERR reply exceeds maximum allowed size (\(valuesMax) values)")
         }
     }
 

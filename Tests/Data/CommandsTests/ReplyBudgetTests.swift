@@ -40,6 +40,36 @@ import Testing
         #expect(!store.run(line: line).isError)
     }
 
+    @Test func `LPOS returns no more indices than a reply may hold`() {
+        var store = ModelStore(nowMs: 1000)
+        store.run(line: "RPUSH l a a a")
+        store.replySizeMax = 32
+        #expect(
+            store.run(line: "LPOS l a COUNT 0")
+                == .error("ERR reply exceeds maximum allowed size (2 values)"))
+        #expect(store.run(line: "LPOS l a COUNT 2") == .array([.integer(0), .integer(1)]))
+    }
+
+    @Test(arguments: [
+        ("LREM l 0 a", "LREM l -2 a"), ("ZREMRANGEBYRANK z 0 -1", "ZREMRANGEBYRANK z 0 1"),
+        ("ZREMRANGEBYSCORE z -inf +inf", "ZREMRANGEBYSCORE z 1 2"),
+    ])
+    func `a removal that is too large changes nothing, and works in parts`(
+        whole: String, part: String
+    ) {
+        var store = ModelStore(nowMs: 1000)
+        for index in 1...40 {
+            store.run(line: "RPUSH l a")
+            store.run(line: "ZADD z \(index) m\(index)")
+        }
+        // Room for about ten elements.
+        store.replySizeMax = 250
+        #expect(store.run(line: whole).errorLine?.message.contains("would remove") == true)
+        #expect(store.run(line: "LLEN l") == .integer(40))
+        #expect(store.run(line: "ZCARD z") == .integer(40))
+        #expect(store.run(line: part) == .integer(2))
+    }
+
     @Test func `repeated keys get their own replies`() {
         var store = makeStore()
         store.run(line: "MSET a 1 b 22")

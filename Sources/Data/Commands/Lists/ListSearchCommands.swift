@@ -66,10 +66,13 @@ enum ListSearchCommands {
         }
         return KeyOperation(.read, traits: .searchesCollection) {
             [rank, count, lengthMax] input throws(CommandFailure) in
+            var budget = input.makeReplyBudget()
             let found = search(
                 try input.list() ?? .empty, for: element, from: rank > 0 ? .left : .right,
-                skipping: abs(rank) - 1, countMax: count == 0 ? .max : count ?? 1,
+                skipping: abs(rank) - 1,
+                countMax: min(count == 0 ? .max : count ?? 1, budget.valuesMax + 1),
                 comparisonsMax: lengthMax == 0 ? .max : lengthMax)
+            try budget.spend(bytes: 0, values: found.count)
             let indices = found.map { Reply.integer(Int64($0)) }
             return Outcome(count == nil ? indices.first ?? .null : .array(indices))
         }
@@ -109,9 +112,11 @@ enum ListSearchCommands {
         let (count, element) = (try arguments.requiredInteger(2), arguments.argument(3))
         return KeyOperation(.readModifyWrite, traits: .searchesCollection) {
             input throws(CommandFailure) in
+            let wanted = count == 0 ? Int.max : Int(clamping: count.magnitude)
             var found = search(
                 try input.list() ?? .empty, for: element, from: count < 0 ? .right : .left,
-                countMax: count == 0 ? .max : Int(clamping: count.magnitude))
+                countMax: min(wanted - 1, input.removalCountMax) + 1)
+            try input.checkRemoval(elements: found.count)
             // From the tail, so that no removal shifts the index of a later one.
             if count >= 0 { found.reverse() }
             let edits = found.map { ListEdit.remove($0..<$0 + 1) }

@@ -145,7 +145,9 @@ enum SortedSetRangeCommands {
             let range = try SortedSetRange(kind, arguments)
             return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
                 let set = try input.sortedSet() ?? .empty
-                let members = set.members(in: range.ranks(in: set)).map(\.member)
+                let ranks = range.ranks(in: set)
+                try input.checkRemoval(elements: ranks.count)
+                let members = set.members(in: ranks).map(\.member)
                 return Outcome(.integer(Int64(members.count)), .removal(ofScored: members))
             }
         }
