@@ -71,6 +71,9 @@ public struct Keyspace: Hashable, Sendable {
         guard (1...Self.prefixSizeMax).contains(prefix.count) else {
             return "a keyspace prefix must be 1 to \(Self.prefixSizeMax) bytes"
         }
+        guard atomicity != .strict || mode != .available else {
+            return "atomicity=strict needs mode=ordered or mode=linearizable"
+        }
         let range = Topology.replicasRange
         guard self.n.map(range.contains) ?? true else {
             return "n must be \(range.lowerBound) to \(range.upperBound)"

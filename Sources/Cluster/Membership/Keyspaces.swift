@@ -41,9 +41,11 @@ public struct Keyspaces: Hashable, Sendable {
         finder.index(of: key).map { (all[$0].quorums, all[$0].n) }
     }
 
-    /// Nil if the key has no keyspace, or that sets no mode.
+    /// Nil if the key has no keyspace, or that sets no mode. Strict atomicity needs locks, so it
+    /// implies `ordered`.
     public func mode(of key: [UInt8]) -> ConsistencyMode? {
-        isEmpty ? nil : finder.index(of: key).flatMap { all[$0].mode }
+        guard !isEmpty, let index = finder.index(of: key) else { return nil }
+        return all[index].mode ?? (all[index].atomicity == .strict ? .ordered : nil)
     }
 
     /// Whether the key's keyspace has `atomicity=strict`.

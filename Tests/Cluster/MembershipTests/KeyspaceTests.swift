@@ -78,6 +78,18 @@ import Testing
         #expect(refusal?.description == reason)
     }
 
+    @Test func `strict keys are never in available mode`() throws {
+        let strict = TopologyChange.setKeyspace(prefix: [1], Quorums(), atomicity: .strict)
+        let topology = try applied([.finalize(.highest), strict], to: try cluster(3))
+        #expect(topology.mode(of: [1], otherwise: .available) == .ordered)
+        #expect(topology.mode(of: [2], otherwise: .available) == .available)
+        let refusal = #expect(throws: TopologyRefusal.self) {
+            try topology.applying(
+                .setKeyspace(prefix: [1], Quorums(), mode: .mode(.available)), clusterIsEmpty: true)
+        }
+        #expect(refusal?.description == "atomicity=strict needs mode=ordered or mode=linearizable")
+    }
+
     @Test func `there is a bound on keyspaces, within which they change`() throws {
         let all = (0..<Keyspaces.countMax).map { set("k\($0)", quorums(dw: .number(0))) }
         let topology = try applied(all, to: try cluster(1))
