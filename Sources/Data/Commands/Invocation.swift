@@ -20,6 +20,7 @@ public enum Invocation: Sendable {
         case .key(let request): request.operation.isRecent
         case .plan(let plan):
             (plan.innerCommand as? StreamRead)?.claims
+                ?? (plan.innerCommand as? ConditionalMultiSet)?.isRecent
                 ?? (plan.innerCommand as? SingleRequest)?.request.operation.isRecent ?? false
         case .session, .failure: false
         }

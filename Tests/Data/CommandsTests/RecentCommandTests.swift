@@ -54,6 +54,7 @@ import Testing
     @Test(arguments: [
         ("DELEX k", true), ("XACKDEL s g IDS 1 1", true), ("SET k v IFNE w", true),
         ("XREADGROUP GROUP g c CLAIM 1 STREAMS s >", true), ("INCR k", false),
+        ("MSETEX 2 a 1 b 2 EX 5", true), ("MSETNX a 1 b 2", false),
     ])
     func `DCALL does not hide that a command needs the feature level`(line: String, isRecent: Bool)
     {
@@ -99,6 +100,18 @@ import Testing
             XINFO CONSUMERS s g = name c pending 1 idle 0 inactive 500;XADD s 2 f v = 2-0
             XREADGROUP GROUP g d CLAIM 500 STREAMS s > = s 1-0 f v 500 1 2-0 f v 0 0
             XPENDING s g - + 1 = 1-0 d 0 2;RENAME s t = OK;EXISTS s = 0
+            """)
+    }
+
+    @Test mutating func `CLAIM takes the longest idle of more entries than it holds`() {
+        expect("XGROUP CREATE s g 0 MKSTREAM = OK")
+        for id in 1...6 {
+            expect("XADD s \(id) f v = \(id)-0;XREADGROUP GROUP g c STREAMS s > = s \(id)-0 f v")
+        }
+        expect(
+            """
+            XCLAIM s g c 0 4 IDLE 900 JUSTID = 4-0;XCLAIM s g c 0 2 IDLE 990 JUSTID = 2-0;XDEL s 2 = 1
+            XREADGROUP GROUP g d COUNT 1 CLAIM 0 STREAMS s > = s 4-0 f v 900 1
             """)
     }
 

@@ -122,13 +122,12 @@ private struct Delivery {
     private func claim(idleMs: Int64, countMax: Int, _ edits: inout StreamEdits)
         throws(CommandFailure) -> [Reply]
     {
-        let idle = group.pending { input.idleMs(since: $0.deliveredMs) >= idleMs }.sorted {
-            $0.deliveredMs < $1.deliveredMs
-        }
-        try input.checkReply(elements: min(countMax, idle.count))
-        try group.checkPending(count: min(countMax, idle.count), consumer: consumer)
         var (replies, budget) = ([Reply](), input.makeReplyBudget())
-        for old in idle where replies.count < countMax && stream.contains(old.id) {
+        // A reply with more entries exceeds its budget anyway.
+        let idle = longestIdle(atLeastMs: idleMs, countMax: min(countMax, budget.valuesMax / 4))
+        try input.checkReply(elements: idle.count)
+        try group.checkPending(count: idle.count, consumer: consumer)
+        for old in idle where replies.count < countMax {
             let shown = stream.entries(withID: old.id).map {
                 $0.reply(
                     idleMs: input.idleMs(since: old.deliveredMs), deliveryCount: old.deliveryCount)
@@ -138,6 +137,24 @@ private struct Delivery {
             edits.set(pending(old.id, deliveryCount: old.deliveryCount &+ 1), in: group)
         }
         return replies
+    }
+
+    /// Holds at most twice `countMax` entries, however many are pending.
+    private func longestIdle(atLeastMs idleMs: Int64, countMax: Int) -> [PendingEntry] {
+        var found: [PendingEntry] = []
+        func keepOldest() {
+            found.sort { ($0.deliveredMs, $0.id) < ($1.deliveredMs, $1.id) }
+            found.removeLast(max(0, found.count - countMax))
+        }
+        _ = group.pending { entry in
+            if input.idleMs(since: entry.deliveredMs) >= idleMs, stream.contains(entry.id) {
+                found.append(entry)
+                if found.count >= 2 * countMax { keepOldest() }
+            }
+            return false
+        }
+        keepOldest()
+        return found
     }
 
     func ofPending(after id: StreamID, countMax: Int) throws(CommandFailure) -> Outcome {
