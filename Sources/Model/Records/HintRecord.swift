@@ -13,6 +13,7 @@ public import MartletPlacement
 //            varint  bytes, of keys and values
 //            varint  how long the oldest had waited, in ms, while some run of the node could count
 //            varint  since when something is missing that was dropped, in ms; 0: nothing is
+//            u8   1, only if some of the hints may be patches (from feature level 4 on)
 //
 // Version 1 said when the oldest was kept, by the wall clock in ms, and is still read.
 //
@@ -78,6 +79,8 @@ public enum HintRecord {
         public var ageMs: UInt64
         /// Since when the target misses what was dropped; 0 when it does not.
         public var dirtySinceMs: UInt64
+        /// Whether some of the hints may be patches.
+        public var hasPatches = false
 
         public init(records: Int, bytes: Int, ageMs: UInt64, dirtySinceMs: UInt64) {
             self.records = records
@@ -94,6 +97,7 @@ public enum HintRecord {
         bytes.appendVarint(UInt64(account.bytes))
         bytes.appendVarint(account.ageMs)
         bytes.appendVarint(account.dirtySinceMs)
+        if account.hasPatches { bytes.append(1) }
         return bytes
     }
 
@@ -113,8 +117,14 @@ public enum HintRecord {
         var ageMs = try reader.readVarint()
         if found == version { ageMs = min(wallMs - min(wallMs, ageMs), ageMsMax) }
         let dirtySinceMs = try reader.readVarint()
+        var account = Account(
+            records: records, bytes: size, ageMs: ageMs, dirtySinceMs: dirtySinceMs)
+        if reader.remaining > 0 {
+            guard try reader.readByte() == 1 else { throw .invalid("hint account") }
+            account.hasPatches = true
+        }
         try reader.finish()
-        return Account(records: records, bytes: size, ageMs: ageMs, dirtySinceMs: dirtySinceMs)
+        return account
     }
 
     // MARK: Hints

@@ -46,6 +46,34 @@ import Testing
             try HintAccounts.Account(decoding: stored, now: now, ageMsMax: 100) == account)
     }
 
+    @Test func `an account records that it has patches, until its hints are gone`() throws {
+        let now = Now(monotonicNs: 8_000_000, wallMs: 99)
+        let stored = HintAccounts.Account(records: 2, bytes: 300, oldestMs: 5, hasPatches: true)
+            .encoded(now: now)
+        #expect(hex(stored) == "0202ac02030001")
+        var account = HintAccounts.Account()
+        account.add(try HintAccounts.Account(decoding: stored, now: now, ageMsMax: 100), parts: 2)
+        #expect(account.hasPatches)
+        account.removeHints()
+        #expect(!account.hasPatches)
+    }
+
+    @Test func `patches of unknown keys delay a partition's reads once`() {
+        var patches = UndeliveredPatches()
+        func delays(_ partition: UInt16, seconds: UInt64) -> Bool {
+            patches.delaysRead(
+                of: Self.key.position, in: PartitionID(rawValue: partition), by: Self.target,
+                nowNs: seconds * 1_000_000_000)
+        }
+        var found = [delays(1, seconds: 0)]
+        patches.noteUnlisted(for: Self.target)
+        found += [delays(1, seconds: 10), delays(1, seconds: 12), delays(1, seconds: 13)]
+        found.append(delays(2, seconds: 13))
+        patches.forget(Self.target)
+        found.append(delays(2, seconds: 13))
+        #expect(found == [false, true, true, false, true, false])
+    }
+
     /// It said when hints were kept, by a clock that may have been wrong since.
     @Test(arguments: [
         (wallMs: 25 as UInt64, ageMs: 20 as Int64), (wallMs: 1_000_000, ageMs: 50),

@@ -48,12 +48,21 @@ import Testing
 
     private func held(_ place: Int) -> Object? { cluster.held(key, by: primaries[place]) }
 
-    @Test func `a primary that returns alone gets a long queue's writes from hints`() {
+    @Test(arguments: [false, true])
+    func `a primary that returns alone gets a long queue's writes from hints`(
+        restartsFallbacks: Bool
+    ) {
         fill(100)
         stop(2)
         for _ in 0..<10 { ask("LPOP big", at: 0) }
         #expect(ask("RPUSH big last", at: 1) == .integer(91))
         cluster.wait(ms: 100)
+        for node in 1...5 where restartsFallbacks && !primaries.contains(node) {
+            cluster.crash(node, losesPower: false)
+            cluster.wait(ms: 200)
+            cluster.start(node)
+            cluster.wait(ms: 3000)
+        }
         stop(0, 1)
         // The delivery of hints is slower than the first command.
         cluster.weather.loadMs = 100

@@ -72,6 +72,10 @@ enum HintReading {
             counted[HintRecord.accountKey(target, partition), default: none].records += 1
             counted[HintRecord.accountKey(target, partition), default: none].bytes +=
                 key.count + value.count
+            // The key of a patch has a suffix.
+            if name.count > HintRecord.key(target, hint).count {
+                counted[HintRecord.accountKey(target, partition)]?.hasPatches = true
+            }
             return true
         }
         var batch = WriteBatch()

@@ -4,10 +4,11 @@ internal import MartletRecords
 extension HintAccounts.Account {
     func encoded(now: Now) -> [UInt8] {
         let ageMs = records > 0 ? now.monotonicMs - oldestMs : 0
-        return HintRecord.value(
-            of: HintRecord.Account(
-                records: records, bytes: bytes, ageMs: UInt64(max(0, ageMs)),
-                dirtySinceMs: dirtySinceMs))
+        var stored = HintRecord.Account(
+            records: records, bytes: bytes, ageMs: UInt64(max(0, ageMs)),
+            dirtySinceMs: dirtySinceMs)
+        stored.hasPatches = hasPatches
+        return HintRecord.value(of: stored)
     }
 
     init(decoding value: [UInt8], now: Now, ageMsMax: UInt64) throws(DecodingError) {
@@ -15,6 +16,7 @@ extension HintAccounts.Account {
         self.init(
             records: found.records, bytes: found.bytes,
             oldestMs: now.monotonicMs - Int64(clamping: min(found.ageMs, 1 << 50)),
-            storedMs: now.monotonicMs, dirtySinceMs: found.dirtySinceMs)
+            storedMs: now.monotonicMs, dirtySinceMs: found.dirtySinceMs,
+            hasPatches: found.hasPatches)
     }
 }

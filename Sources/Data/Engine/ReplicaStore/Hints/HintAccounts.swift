@@ -18,10 +18,12 @@ struct HintAccounts: Sendable {
         var storedMs: Int64 = 0
         /// When hints for the target were first dropped; 0 if none were.
         var dirtySinceMs: UInt64 = 0
+        /// Whether some of the hints may be patches.
+        var hasPatches = false
 
         var isBlank: Bool { records == 0 && dirtySinceMs == 0 }
 
-        mutating func removeHints() { (records, bytes, oldestMs) = (0, 0, 0) }
+        mutating func removeHints() { (records, bytes, oldestMs, hasPatches) = (0, 0, 0, false) }
 
         /// Adds the account of a partition that was split into `parts`.
         mutating func add(_ other: Account, parts: Int) {
@@ -30,6 +32,7 @@ struct HintAccounts: Sendable {
             records += other.records
             bytes += other.bytes / parts
             dirtySinceMs = max(dirtySinceMs, other.dirtySinceMs)
+            hasPatches = hasPatches || other.hasPatches
         }
     }
 

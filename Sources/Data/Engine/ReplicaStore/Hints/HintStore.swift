@@ -61,8 +61,10 @@ struct HintStore: Sendable {
     mutating func delaysRead(
         of key: ObjectKey, by node: NodeNumber, _ context: borrowing ShardContext
     ) -> Bool {
-        accounts.account(node, context.routing.partition(of: key)).records > 0
-            && patches.delaysRead(of: key.position, by: node, nowNs: context.now.monotonicNs)
+        let partition = context.routing.partition(of: key)
+        return accounts.account(node, partition).hasPatches
+            && patches.delaysRead(
+                of: key.position, in: partition, by: node, nowNs: context.now.monotonicNs)
     }
 
     mutating func watchChanges(_ isWatched: Bool) { changes.watch(isWatched) }
@@ -270,6 +272,7 @@ struct HintStore: Sendable {
         if account.records == 0 { account.oldestMs = context.now.monotonicMs }
         if sizeBefore == 0 { account.records += 1 }
         account.bytes += size - sizeBefore
+        if patchName != nil { account.hasPatches = true }
         changes.note(key, of: target)
         context.write(.put(.hints, key: name, value: value))
         keep(account, of: target, partition, &context)
@@ -369,11 +372,14 @@ struct HintStore: Sendable {
                     ageMsMax: context.settings.hintAgeMsMax / 2))
                 ?? HintAccounts.Account(records: 1, bytes: 0, oldestMs: context.now.monotonicMs)
             adopt(account, of: record.target, record.partition, &context)
+            if account.hasPatches { patches.noteUnlisted(for: record.target) }
         }
     }
 
     mutating func split(_ split: Split, _ context: inout ShardContext) {
-        let earlier = exchange(&accounts, with: HintAccounts())
+        let (earlier, undelivered) = (exchange(&accounts, with: HintAccounts()), patches)
+        // Until its first account with hints is adopted, a target seems to have none.
+        defer { patches = undelivered }
         for target in earlier.targets {
             for partition in split.earlier.all where !earlier.account(target, partition).isBlank {
                 let name = split.earlier.name(of: partition)

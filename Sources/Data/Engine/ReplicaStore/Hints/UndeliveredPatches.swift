@@ -12,16 +12,34 @@ struct UndeliveredPatches: Sendable {
 
     /// By target and key: until when reads wait, or .max before the first. Never iterated.
     private var keys: [NodeNumber: [Position: UInt64]] = [:]
+    /// The targets with patches that `keys` lacks, after a restart or beyond its bound. All keys of
+    /// a partition with patches then share one wait. By partition index. Never iterated.
+    private var unlisted: [NodeNumber: [Int: UInt64]] = [:]
 
     mutating func note(_ position: Position, for target: NodeNumber) {
-        if keys[target]?.count ?? 0 < Self.keysMax { keys[target, default: [:]][position] = .max }
+        guard keys[target]?.count ?? 0 < Self.keysMax || keys[target]?[position] != nil else {
+            return noteUnlisted(for: target)
+        }
+        keys[target, default: [:]][position] = .max
     }
 
-    mutating func forget(_ target: NodeNumber) { keys[target] = nil }
+    mutating func noteUnlisted(for target: NodeNumber) { unlisted[target] = [:] }
 
-    mutating func delaysRead(of position: Position, by target: NodeNumber, nowNs: UInt64) -> Bool {
-        guard let untilNs = keys[target]?[position] else { return false }
-        keys[target]?[position] = min(untilNs, nowNs + Self.waitNs)
+    mutating func forget(_ target: NodeNumber) {
+        keys[target] = nil
+        unlisted[target] = nil
+    }
+
+    /// - Parameter partition: the key's. It must have patches for `target`.
+    mutating func delaysRead(
+        of position: Position, in partition: PartitionID, by target: NodeNumber, nowNs: UInt64
+    ) -> Bool {
+        if let untilNs = keys[target]?[position] {
+            keys[target]?[position] = min(untilNs, nowNs + Self.waitNs)
+            return nowNs < untilNs
+        }
+        guard let untilNs = unlisted[target]?[partition.index, default: .max] else { return false }
+        unlisted[target]?[partition.index] = min(untilNs, nowNs + Self.waitNs)
         return nowNs < untilNs
     }
 }
