@@ -21,6 +21,7 @@ public struct Overwrite: Sendable {
     private let context: CausalContext
     /// What it has left; nil after a deletion.
     private let entry: Entry?
+    private let leavesCells: Bool
     /// Whether there is a value that can be lifted.
     public var leavesValue: Bool { entry != nil }
 
@@ -31,6 +32,7 @@ public struct Overwrite: Sendable {
         self.dot = dot
         context = written.context
         entry = written.entries.first { $0.dot == dot }
+        leavesCells = written.cellCount > 0
     }
 
     /// What a replica holds that has to go.
@@ -75,6 +77,23 @@ public struct Overwrite: Sendable {
 
         /// Takes in what another replica has reported.
         public mutating func note(_ mark: CounterMark) { marks.note(mark) }
+    }
+
+    /// `merged` without its cells, if all of them have to go; otherwise nil. A replica can report
+    /// this in place of a large collection.
+    ///
+    /// Its context still covers the cells, so merging it removes them, as the second round would.
+    /// The type entries stay, which makes its `rest` ask for that round. It must not be used for
+    /// anything else.
+    public func withoutCells(_ merged: Object, wasKnown: Bool) -> Object? {
+        guard !leavesCells, !wasKnown || merged.entries.contains(where: { $0.dot == dot }),
+            let tables = merged.collections?.tables,
+            tables.allSatisfy({ $0.typeEntries.contains { !context.contains($0.dot) } })
+        else { return nil }
+        var (object, collections) = (merged, Collections())
+        collections.tables = tables.map { CellTable($0.type, typeEntries: $0.typeEntries) }
+        object.collections = collections
+        return object
     }
 
     /// What has to go of `merged`, a replica's copy with the overwrite merged into it.

@@ -50,26 +50,32 @@ enum ReplicaService {
         if injected(.answersBeforeSync) { waits = false }
         let answer = answer(
             to: id, overwrite, wasKnown: wasKnown ?? false, isDurable: isDurable, handle: handle,
-            &store)
+            wholeSizeMax: context.settings.pageLimits.wholeSizeMax, &store)
         let hold = Hold(batch: store.batch(of: handle), isDurable: waits)
         context.effects.append(.answer(link, answer, after: hold))
     }
 
     /// The response to a merged write. It includes the object if `overwrite` has not superseded all
     /// earlier values.
+    ///
+    /// - Parameter wholeSizeMax: a paged collection with more bytes of cells is sent without them.
     private static func answer(
         to id: UInt64, _ overwrite: Overwrite?, wasKnown: Bool, isDurable: Bool,
-        handle: CacheHandle, _ store: inout ReplicaStore
+        handle: CacheHandle, wholeSizeMax: Int, _ store: inout ReplicaStore
     ) -> PeerMessage {
         guard let overwrite else { return .wrote(id: id, isDurable: isDurable) }
-        let rest = store.withObject(handle) { overwrite.rest(in: $0, wasKnown: wasKnown) }
+        var object = store.copy(of: handle)
+        if object.isPaged, object.cellsSize > wholeSizeMax {
+            object = overwrite.withoutCells(object, wasKnown: wasKnown) ?? object
+        }
+        let rest = overwrite.rest(in: object, wasKnown: wasKnown)
         let position = store.withEntry(handle) { $0.key.position }
         if rest.others.isEmpty,
             store.siblings.areAll(rest.registers, after: overwrite.dot, at: position)
         {
             return .wrote(id: id, isDurable: isDurable)
         }
-        let record = store.withObject(handle) { $0.encodedForPeer() }
+        let record = object.encodedForPeer()
         return .wroteBeside(id: id, isDurable: isDurable, wasKnown: wasKnown, record: record)
     }
 
