@@ -74,6 +74,7 @@ extension ReplicaStore {
         if spill?.isPaged == false { Self.write(changes, prefix: spill?.prefix ?? [], &context) }
         let names: [CellName]? =
             switch change {
+            case _ where spill?.mayJournal(changes.count) == false: nil
             case .event: changes.names
             case .patch(let names):
                 names + changes.names.filter { names.count > 8 || !names.contains($0) }

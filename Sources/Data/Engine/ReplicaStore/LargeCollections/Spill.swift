@@ -9,7 +9,7 @@ struct Spill: Sendable {
         let base: CausalContext
         /// Of the object before the step.
         let fingerprint: UInt64
-        let names: [CellName]
+        var names: [CellName]
         let size: Int
     }
 
@@ -27,6 +27,8 @@ struct Spill: Sendable {
     /// A receiver rewrites pages for each cell of a patch at once. Beyond this it copies in steps.
     private static let pagedJournalSizeMax = 1 << 20
     private static let journalSizeMin = 2 << 10
+    /// What a name counts besides its bytes.
+    private static let nameOverhead = 64
 
     /// Exactly one element: a copy-on-write box of the size of a pointer.
     private var state: [State]
@@ -60,6 +62,11 @@ struct Spill: Sendable {
     var prefix: [UInt8] { state[0].prefix }
     var journalSize: Int { state[0].journalSize }
 
+    /// Whether a step with so many names could stay in the journal.
+    func mayJournal(_ count: Int) -> Bool { count * Self.nameOverhead <= journalSizeLimit }
+
+    private var journalSizeLimit: Int { isPaged ? Self.pagedJournalSizeMax : Self.journalSizeMax }
+
     /// Notes that the records now hold `object`.
     ///
     /// - Parameter names: every cell that the object's new events have touched, including those
@@ -67,15 +74,16 @@ struct Spill: Sendable {
     mutating func advance(to object: Object, touching names: [CellName]?) {
         let before = exchange(&state[0].stored, with: object)
         guard let names else { return (state[0].journal, state[0].journalSize) = ([], 0) }
-        let size = names.reduce(160) { $0 + 64 + $1.size }
+        let size = names.reduce(160) { $0 + Self.nameOverhead + $1.size }
         state[0].journal.append(
             Step(base: before.context, fingerprint: before.fingerprint, names: names, size: size))
         state[0].journalSize += size
-        let sizeMax = min(
-            max(object.memorySize / 4, Self.journalSizeMin),
-            isPaged ? Self.pagedJournalSizeMax : Self.journalSizeMax)
-        while state[0].journalSize > sizeMax, let oldest = state[0].journal.popFirst() {
-            state[0].journalSize -= oldest.size
+        let sizeMax = min(max(object.memorySize / 4, Self.journalSizeMin), journalSizeLimit)
+        while state[0].journalSize > sizeMax, let oldest = state[0].journal.indices.first {
+            // A slice keeps its removed elements alive until it is reallocated.
+            state[0].journal[oldest].names = []
+            let size = state[0].journal.removeFirst().size
+            state[0].journalSize -= size
         }
     }
 
