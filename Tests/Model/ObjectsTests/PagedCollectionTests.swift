@@ -118,6 +118,13 @@ struct PagedCollectionTests {
         #expect(site.object.residentSize < 64 << 10)
     }
 
+    @Test func `a new collection is stored without a copy of its nodes`() throws {
+        let site = leaderboard(500)
+        let (stored, tree) = (PagedSite(site, isTiny: false), site.object.tree(.sortedSet))
+        #expect(tree.copy(in: stored.paged.version).root?.node === tree.root?.node)
+        #expect(try stored.reopened().object.encoded() == site.object.encoded())
+    }
+
     @Test(arguments: types)
     func `a lost page is never taken for removed elements`(_ type: CollectionType) throws {
         var model = CollectionModel(random: SeededRandom(seed: 9))

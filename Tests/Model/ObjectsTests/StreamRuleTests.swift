@@ -1,5 +1,6 @@
-import MartletObjects
 import Testing
+
+@testable import MartletObjects
 
 /// What concurrent writes to a stream merge to.
 struct StreamRuleTests {
@@ -54,6 +55,24 @@ struct StreamRuleTests {
             a.stream.group(named: group.name)?.pendingCount(of: $0.map(Site.bytes))
         }
         #expect(counts == [0, 0, 0])
+    }
+
+    @Test(arguments: [false, true])
+    mutating func `a consumer goes with its own pending entries only`(isShared: Bool) throws {
+        a.change { $0.create(group) }
+        try b.take(a)
+        for ms in UInt64(1)...3 { try a.deliver(ms, to: "x") }
+        if isShared { try b.deliver(2, to: "y") }
+        try a.sync(&b)
+        var edits = StreamEdits()
+        let before = try #require(a.stream.group(named: group.name))
+        let count = edits.removeConsumer(Site.bytes("x"), from: before)
+        // A sole owner's entries are removed as a range.
+        #expect([count, edits.writes.count] == (isShared ? [2, 3] : [3, 1]))
+        a.write(.edit(.stream(edits)))
+        let after = try #require(a.stream.group(named: group.name))
+        #expect(after.pending().map(\.id) == (isShared ? [id(2)] : []))
+        #expect(after.pendingCount(of: Site.bytes("x")) == 0)
     }
 
     @Test mutating func `a new group does not inherit what outlived a destroyed one`() throws {

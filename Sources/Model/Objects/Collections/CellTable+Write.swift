@@ -45,14 +45,21 @@ extension CellTable {
         _ edits: [some CellEdit], _ event: WriteEvent, retiring: CausalContext? = nil
     ) {
         let firstOrder = min(totals.orderMax + 1, Self.orderLimit - UInt64(edits.count))
-        var probes = edits.indices.map {
-            (offset: $0, cell: Cell(name: edits[$0].name, type: type))
+        // Plain values, so that sorting them counts no references.
+        var probes = edits.indices.map { offset -> (offset: Int, key: UInt64) in
+            let name = edits[offset].name
+            return (offset, Cell.key(of: name.span, in: type))
         }
         // The sort is stable, so the edits of one element keep their order.
-        if probes.count > 1 { probes.sort { $0.cell.precedes($1.cell) } }
+        if probes.count > 1 {
+            probes.sort { left, right in
+                guard left.key == right.key else { return left.key < right.key }
+                return edits[left.offset].name.lexicographicallyPrecedes(edits[right.offset].name)
+            }
+        }
         var (changes, next) = (PackedItems(), 0)
         while next < probes.count {
-            var cell = probes[next].cell
+            var cell = Cell(name: edits[probes[next].offset].name, key: probes[next].key)
             // Nothing of a stream's cell outlasts a write.
             if type != .stream, let item = cells.find(key: cell.key, name: cell.name[...]).item {
                 cell = Cell(item, type: type)
@@ -61,7 +68,8 @@ extension CellTable {
                 let offset = probes[next].offset
                 edits[offset].apply(to: &cell, event, order: firstOrder + UInt64(offset))
                 next += 1
-            } while next < probes.count && probes[next].cell.name == cell.name
+            } while next < probes.count && probes[next].key == cell.key
+                && edits[probes[next].offset].name == cell.name
             if let retiring { cell.foldRetiredActors(in: retiring, after: event.dot) }
             changes.append(cell, type: type)
         }

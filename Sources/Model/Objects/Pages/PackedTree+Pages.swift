@@ -9,6 +9,10 @@ extension PackedTree {
 
     /// The same items, all in memory, for another file.
     func copy(in version: PageVersion) -> PackedTree {
+        // Nodes are immutable, so a tree without pages can share them.
+        if pages == nil, limits.hasNodes(like: version.file.cache.limits) {
+            return PackedTree(root: root, pages: version)
+        }
         var (copy, items) = (PackedTree(root: nil, pages: version), PackedItems())
         forEachReadableLeaf(after: nil) { leaf in
             if items.size > 1 << 20 {

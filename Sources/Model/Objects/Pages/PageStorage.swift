@@ -23,6 +23,11 @@ public struct PageLimits: Sendable {
 
     /// A collection with more bytes of cells is not fetched in one message.
     public var wholeSizeMax: Int { 2 * stepSize }
+
+    func hasNodes(like other: PageLimits) -> Bool {
+        (leafCountMax, leafSizeMax, branchesMax)
+            == (other.leafCountMax, other.leafSizeMax, other.branchesMax)
+    }
 }
 
 /// Records of paged collections that must be written in one batch.

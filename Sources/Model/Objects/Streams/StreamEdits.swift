@@ -108,13 +108,18 @@ public struct StreamEdits: Sendable, Equatable {
     public mutating func removeConsumer(_ name: [UInt8], from group: StreamGroupView) -> Int {
         var count = 0
         let prefix = StreamName.pending(of: group.state.name)
-        group.forEachPendingID(of: name) { id, otherOwners in
-            count += 1
-            for owner in otherOwners {
-                writes.append(
-                    Write(name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
+        if group.isSoleOwner(name) {
+            count = group.pendingCount()
+            removeAll(withPrefix: prefix)
+        } else {
+            group.forEachPendingID(of: name) { id, otherOwners in
+                count += 1
+                for owner in otherOwners {
+                    writes.append(
+                        Write(name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
+                }
+                writes.append(Write(name: prefix + id.bytes))
             }
-            writes.append(Write(name: prefix + id.bytes))
         }
         removeAll(withPrefix: StreamName.owned(in: group.state.name, by: name))
         writes.append(Write(name: StreamName.consumers(of: group.state.name) + name))

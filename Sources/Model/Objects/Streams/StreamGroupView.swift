@@ -1,3 +1,5 @@
+internal import MartletEssentials
+
 /// The consumers and pending entries of one consumer group.
 public struct StreamGroupView: Sendable {
     let table: CellTable
@@ -58,6 +60,19 @@ public struct StreamGroupView: Sendable {
             return found.count == countMax
         }
         return found
+    }
+
+    /// Whether every pending entry was delivered to this consumer and to no other. It allocates
+    /// nothing per entry.
+    func isSoleOwner(_ consumer: [UInt8]) -> Bool {
+        let ranks = table.ranks(withPrefix: prefix(nil))
+        guard pendingCount(of: consumer) == ranks.count else { return false }
+        var start: [UInt8] = []
+        start.appendSized(consumer)
+        return !table.cells.contains(in: ranks) { item in
+            guard let plain = PlainCell(item, type: .stream) else { return true }
+            return !item.bytes[plain.value].starts(with: start)
+        }
     }
 
     /// Visits the IDs of `pending(of:)`, each with its other `owners`.
