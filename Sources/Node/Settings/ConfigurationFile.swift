@@ -15,6 +15,8 @@ struct ConfigurationFile {
 
     let path: String
     private(set) var lines: [ConfigurationLine] = []
+    /// By line. They are blank in `lines`, and `expanded` reports them with all other problems.
+    private var syntaxErrors: [Int: ConfigurationError] = [:]
 
     init(path: String) throws(ConfigurationError) {
         try self.init(path: path, contents: try FileAccess.read(path))
@@ -25,15 +27,14 @@ struct ConfigurationFile {
         guard let texts = TextFile.lines(of: contents) else {
             throw .file("\(path): not a text in UTF-8")
         }
-        var problems: [ConfigurationError] = []
         for (index, text) in texts.enumerated() {
             do throws(ConfigurationError) {
                 lines.append(try ConfigurationLine(text))
             } catch {
-                problems.append(.at(place: "\(path):\(index + 1)", error))
+                syntaxErrors[index] = error
+                lines.append(try ConfigurationLine(""))
             }
         }
-        try ConfigurationError.check(problems)
     }
 
     /// The file's assignments, with those of each included file in the place of its `include`.
@@ -63,8 +64,11 @@ struct ConfigurationFile {
         let source = Assignment.Source.file(expansion.paths.count)
         expansion.paths.append(path)
         for (index, line) in lines.enumerated() {
-            guard let name = line.words.first else { continue }
             let (texts, place) = (Array(line.words.dropFirst()), "\(path):\(index + 1)")
+            if let error = syntaxErrors[index] {
+                expansion.problems.append(.at(place: place, error))
+            }
+            guard let name = line.words.first else { continue }
             let isInclude = name.lowercased() == "include"
             let earlierCount = expansion.problems.count
             do throws(ConfigurationError) {

@@ -28,6 +28,16 @@ import Testing
         #expect(lines?[1].hasSuffix("use 'shards'") == true)
     }
 
+    @Test func `a line that cannot be split hides no other problem`() {
+        let lines = complaint("daemonize yes\nzone \"a\nsave\nw many\n")?.split(separator: "\n")
+        #expect(lines?.map { $0.prefix(8) } == ["x.conf:1", "x.conf:2", "x.conf:3", "x.conf:4"])
+    }
+
+    @Test func `a file with a line that cannot be split is not rewritten`() throws {
+        let file = try ConfigurationFile(path: "x.conf", contents: Array("zone \"a\n".utf8))
+        #expect(throws: ConfigurationError.self) { try file.rewritten(with: Configuration()) }
+    }
+
     @Test(arguments: [
         ("", false), ("tls-auth-clients no", true), ("tls-client-ca-file c", true),
         ("tls-auth-clients no\nprotected-mode no\npeer-listen 192.0.2.1:1", false),
