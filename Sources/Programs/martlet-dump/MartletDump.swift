@@ -59,6 +59,9 @@ typealias Failure = CommandLineTool.Failure
         var configuration = Martlet.Configuration(nodes: options.nodes)
         configuration.user = Secrets.clientUser(options.user)
         configuration.password = try Secrets.clientPassword()
+        if let hidden = configuration.password.flatMap(Secrets.hiddenCharacter(in:)) {
+            CommandLineTool.write("martlet-dump: warning: the password \(hidden)\n", to: .error)
+        }
         // A page is hundreds of commands.
         configuration.timeout = .seconds(20)
         configuration.readPatience = .seconds(10)

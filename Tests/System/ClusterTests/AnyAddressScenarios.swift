@@ -72,6 +72,30 @@ extension ClusterScenarios.AnyAddressScenarios {
         #expect(heard.sorted() == keys)
     }
 
+    @Test func `a node that is cut off sends no Sentinel client to itself`() throws {
+        let cluster = try Cluster(nodes: 3)
+        let last = cluster[2]
+        /// Outlasts the timer that publishes changes.
+        func waitForTick() throws {
+            func uptime() throws -> Int { Int(try last.info("uptime_in_seconds") ?? "") ?? 0 }
+            let end = try uptime() + 3
+            try wait(for: "the timer") { try uptime() >= end }
+        }
+        cluster[1].kill()
+        try waitForTick()
+        let listener = try last.connect()
+        _ = try listener.call("SUBSCRIBE", "+switch-master")
+        cluster[0].kill()
+        try wait(for: "no master") {
+            try last.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").items == nil
+        }
+        try waitForTick()
+        try cluster[1].start()
+        #expect(
+            try listener.receive().items?.last?.text
+                == "mymaster 127.0.0.1 \(cluster[0].port) 127.0.0.1 \(cluster[1].port)")
+    }
+
     @Test func `an ACL file is imported whole or not at all`() throws {
         let (cluster, folder) = (try Cluster(nodes: 1), try TemporaryFolder())
         let arguments = [
@@ -84,5 +108,9 @@ extension ClusterScenarios.AnyAddressScenarios {
             #expect(try cluster[0].call("ACL", "USERS").items?.count == (isValid ? 3 : 1))
         }
         #expect(try cluster[0].connect().call("AUTH", "a", "p") == .ok)
+
+        let login = ["MARTLET_USER=a", "MARTLET_PASSWORD=p ", Server.program + "-dump"]
+        let errors = try Run("env", login + arguments).errors
+        #expect(errors.contains("the password begins or ends with a space"))
     }
 }

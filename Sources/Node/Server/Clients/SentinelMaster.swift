@@ -1,3 +1,5 @@
+internal import MartletCommands
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletSessions
@@ -25,6 +27,9 @@ struct SentinelMaster {
         let view = ClusterView(
             node.addresses.current(desk.host.topology), own: desk.host.number, ownHost: "127.0.0.1",
             isReachable: desk.host.canReach)
+        // Some clients follow any sentinel's message, and would move to a node that is cut off.
+        let quorum = desk.rules.replicasOfWrites(ConsistencyOverride())
+        guard view.nodes.count(where: \.isReachable) >= quorum else { return }
         guard let new = view.nodes.first(where: { $0.number == number }),
             let old = exchange(&announced, with: new)
         else { return }
