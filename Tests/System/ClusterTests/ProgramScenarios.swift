@@ -13,7 +13,7 @@ extension ClusterScenarios.ProgramScenarios {
 
     @Test(arguments: [
         "sidekiq_jobs", "rq_jobs", "celery_jobs", "dramatiq_jobs", "arq_jobs", "scheduler", "locks",
-        "rate_limits", "channel_layers", "sentinel_clients",
+        "rate_limits", "channel_layers", "sentinel_clients", "client_cache",
     ])
     func `a Redis program works on three nodes`(_ name: String) throws {
         let cluster = try Cluster(nodes: 3)

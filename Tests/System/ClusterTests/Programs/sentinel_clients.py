@@ -1,4 +1,4 @@
-"""Celery and redis-py, configured for Sentinel, continue after `kill -9` of their node."""
+"""Celery and redis-py, configured for Sentinel, continue within 5 s of `kill -9` of their node."""
 
 import os
 import signal
@@ -11,6 +11,7 @@ import harness
 import redis
 from redis.sentinel import Sentinel
 
+SECONDS_MAX = 5
 PORTS = sys.argv[1:] or os.environ["PORTS"].split()
 sentinel = Sentinel([("127.0.0.1", int(port)) for port in PORTS], socket_timeout=20)
 store = sentinel.master_for("mymaster")
@@ -46,7 +47,9 @@ def fail_over():
     mark("direct")
     print(f"redis-py continued after {time.monotonic() - start:.2f} s")
     run_job("after")
-    print(f"Celery continued after {time.monotonic() - start:.2f} s")
+    seconds = time.monotonic() - start
+    print(f"Celery continued after {seconds:.2f} s")
+    assert seconds < SECONDS_MAX
     _, new = sentinel.discover_master("mymaster")
     expected = f"mymaster 127.0.0.1 {port} 127.0.0.1 {new}".encode()
     harness.wait_for(lambda: (events.get_message() or {}).get("data") == expected, "the event")
