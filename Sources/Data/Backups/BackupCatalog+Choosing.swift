@@ -109,7 +109,12 @@ extension BackupCatalog {
     }
 
     private static func absence(of name: String?) -> BackupRefusal {
-        BackupRefusal(
+        if let name, name.contains(":"), BackupTime.seconds(in: name) == nil {
+            return BackupRefusal(
+                reason: "'\(name)' is no time in UTC, such as 2026-12-30T14:05",
+                isPartlyRestorable: false)
+        }
+        return BackupRefusal(
             reason: name.map {
                 "it has no backup \(BackupTime.seconds(in: $0) == nil ? "" : "up to ")'\($0)'"
             } ?? "it holds no backup",

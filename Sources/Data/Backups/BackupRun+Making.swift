@@ -7,6 +7,8 @@ extension BackupRun {
         public let reports: [JSON]
         /// How long writes were paused; nil if the parts are not of one instant.
         public let pauseMs: Int?
+        /// Of members that could not store their marker. The others' markers make the backup exist.
+        var commitFailure: Failure?
     }
 
     private static let attemptsMax = 3
@@ -21,6 +23,11 @@ extension BackupRun {
             made = try isAtOneInstant ? makeAtOneInstant(name) : makeIndependently(name)
         } catch {
             throw Failure("no backup was made: \(error.reason)")
+        }
+        if let failure = made.commitFailure {
+            throw Failure(
+                "backup \(made.name) was made, but not every member has marked it complete: "
+                    + failure.reason)
         }
         do {
             if let count { try prune(keeping: count) }
@@ -44,8 +51,14 @@ extension BackupRun {
         let reports = try perform([
             "step": "upload", "name": .string(name), "cut": id, "members": members,
         ])
-        try perform(["step": "commit", "cut": id])
-        return Made(name: name, reports: reports, pauseMs: cut[0]["pause_ms"]?.integer)
+        var made = Made(name: name, reports: reports, pauseMs: cut[0]["pause_ms"]?.integer)
+        let order: JSON = ["step": "commit", "cut": id]
+        let commits = carryOut(nodes.map { ($0, order) }, stopsAtFailure: false)
+        do { try Self.require(commits) } catch {
+            guard commits.contains(where: { $0["state"] == "done" }) else { throw error }
+            made.commitFailure = error
+        }
+        return made
     }
 
     /// Finds a wrong destination before writes are paused. Returns the name.

@@ -78,8 +78,8 @@ public struct RestorePlan: Sendable {
     {
         guard isRequested || state != .interrupted else {
             throw Failure(
-                reason: "\(directory): a restore from a backup was interrupted: start the node "
-                    + "with 'restore' again, or remove the directory")
+                reason: "\(directory): a restore from a backup was interrupted or has failed: "
+                    + "start the node with 'restore' again, or remove the directory")
         }
         return isRequested && state != .hasDatabase
     }

@@ -9,7 +9,8 @@ public import MartletStorage
 ///     manifests/NUMBER    the SHA-256 of the rest, a newline, and a `BackupManifest`
 ///     complete/NUMBER     the same without files, once all members have stored their manifests
 ///
-/// Objects are written in this order, and removed in the reverse.
+/// Objects are written in this order, and removed in the reverse. An empty `corrupt/SHA-256` names a
+/// chunk that has failed verification, until a backup has stored it again.
 public struct ChunkedFolder {
     /// Is told of each chunk: its size, and whether it was transferred.
     public typealias Progress = (_ bytes: Int, _ isCopied: Bool) throws(StorageError) -> Void
@@ -84,16 +85,47 @@ public struct ChunkedFolder {
             throw .corrupt(reason: "\(title)/chunks/\(hash) is missing")
         }
         guard digest(of: bytes) == hash else {
-            throw .corrupt(
-                reason:
-                    "\(title)/chunks/\(hash) is corrupt (once it is deleted, the next backup stores it again)"
-            )
+            throw .corrupt(reason: "\(title)/chunks/\(hash) is corrupt")
         }
         return bytes
     }
 
     public func verify(_ manifest: BackupManifest, _ progress: Progress) throws(StorageError) {
-        for hash in manifest.files.flatMap(\.chunks) { try progress(try chunk(hash).count, true) }
+        for hash in manifest.files.flatMap(\.chunks) {
+            let size: Int
+            do { size = try chunk(hash).count } catch {
+                // The store may be read-only.
+                if case .corrupt = error { try? store.put("\(name)/corrupt/\(hash)", []) }
+                throw error
+            }
+            try progress(size, true)
+        }
+    }
+
+    private func suspects() throws(StorageError) -> [String] {
+        try store.list(name + "/corrupt/").keys.filter(BackupLocation.isPlain).sorted()
+    }
+
+    /// The chunks that have failed verification, and still do.
+    private func corruptChunks() throws(StorageError) -> [String] {
+        var corrupt: [String] = []
+        for hash in try suspects()
+        where try store.get("\(name)/chunks/\(hash)").map(digest(of:)) != hash {
+            corrupt.append(hash)
+        }
+        return corrupt
+    }
+
+    /// Adds the corruption that `verify` has found to this folder's parts, so that pruning does
+    /// not count them. A restore does not need that, and may want the rest of such a part.
+    public func noteCorruption(in parts: inout [BackupPart]) throws(StorageError) {
+        guard case let corrupt = Set(try corruptChunks()), !corrupt.isEmpty else { return }
+        for index in parts.indices where parts[index].folder == name && parts[index].damage == nil {
+            let chunks = try read("manifests", parts[index].number)?.files.flatMap(\.chunks) ?? []
+            parts[index].damage = chunks.first(where: corrupt.contains).map {
+                "chunks/\($0) is corrupt"
+            }
+        }
     }
 
     /// - Parameter directory: exists and is empty.
@@ -129,6 +161,7 @@ public struct ChunkedFolder {
         _ pinned: PinnedFiles, as header: BackupManifest, number: Int, _ progress: Progress
     ) throws(StorageError) {
         var (manifest, sizes) = (header, try store.list(name + "/chunks/"))
+        for hash in try corruptChunks() { sizes[hash] = nil }
         let previous = try read("manifests", try numbers(in: "manifests").last ?? 0)?.files ?? []
         let known = Dictionary(previous.map { ($0.identity, $0) }) { $1 }
         for source in pinned.files {
@@ -169,12 +202,17 @@ public struct ChunkedFolder {
 
     /// Deletes the chunks that no manifest names. It must not run beside an upload to this folder.
     public func collectGarbage() throws(StorageError) {
-        var unused = Set(try store.list(name + "/chunks/").keys.filter(BackupLocation.isPlain))
+        let stored = try store.list(name + "/chunks/").keys.filter(BackupLocation.isPlain)
+        var used = Set<String>()
         for number in try numbers() {
             // It may be from a later release, or be put back.
             guard let manifest = try read("manifests", number) else { return }
-            unused.subtract(manifest.files.flatMap(\.chunks))
+            used.formUnion(manifest.files.flatMap(\.chunks))
         }
-        for hash in unused { try store.delete("\(name)/chunks/\(hash)") }
+        for hash in stored where !used.contains(hash) { try store.delete("\(name)/chunks/\(hash)") }
+        let corrupt = used.intersection(try corruptChunks())
+        for hash in try suspects() where !corrupt.contains(hash) {
+            try store.delete("\(name)/corrupt/\(hash)")
+        }
     }
 }

@@ -102,6 +102,7 @@ extension RedisDirective {
     }
 
     private static let equivalents: KeyValuePairs<String, String> = [
+        "maxmemory-clients": "see 'client-memory'",
         "maxmemory*": "'memory' sizes the caches; to evict keys, see 'martletctl help keyspace'",
         "save append* aof-* auto-aof-* no-appendfsync-* rdb* dbfilename":
             "every write is logged in 'data-dir'; see 'wal-sync' and 'martletctl backup'",

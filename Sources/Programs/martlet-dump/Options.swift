@@ -168,7 +168,7 @@ struct Options {
         if let text = values["--whole-max"] {
             guard let size = UInt32(text), action == .export else {
                 throw .usage(
-                    "'--whole-max' needs a number of bytes below 4 GiB, and requires 'export'")
+                    "'--whole-max' needs bytes without a unit, below 4 GiB, and requires 'export'")
             }
             wholeSizeMax = Int(size)
         }

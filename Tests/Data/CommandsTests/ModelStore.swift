@@ -64,5 +64,7 @@ struct ModelStore {
         return outcome.reply
     }
 
+    func object(_ key: String) -> Object? { objects[Array(key.utf8)] }
+
     func value(_ key: String) -> Value? { objects[Array(key.utf8)]?.view(nowMs: nowMs)?.value }
 }

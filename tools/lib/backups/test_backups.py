@@ -180,7 +180,9 @@ class Backups(unittest.TestCase):
         self.expect_failure("bucket does not exist", node, "backup", "s3://missing/prefix")
         node.martletctl("backup", self.url)
         node.kill()
-        self.expect_refusal("bucket does not exist", {"restore": "s3://missing/prefix"})
+        failed = self.node()
+        self.expect_refusal("bucket does not exist", {"restore": "s3://missing/prefix"}, failed)
+        self.expect_refusal("has failed", {"restore": ""}, failed)
         self.expect_refusal("MiB are free", {"disk-floor": shutil.disk_usage(self.folder).total})
 
         chunk, other = self.chunks()[0], self.node()
@@ -207,6 +209,28 @@ class Backups(unittest.TestCase):
             self.s3.delete_object(Bucket=BUCKET, Key=chunk)
         node.martletctl("backup", self.url)
         node.martletctl("backup", "--check", self.url)
+
+    def test_pruning_spares_the_last_intact_backup(self):
+        [node] = self.cluster(1)
+        node.martletctl("backup", self.url, "--name", "good")
+        values = fill(node, 20)
+        node.martletctl("backup", self.url, "--name", "bad")
+        chunk = self.chunks()[0]
+        size = self.s3.head_object(Bucket=BUCKET, Key=chunk)["ContentLength"]
+        self.s3.put_object(Bucket=BUCKET, Key=chunk, Body=bytes(size))
+        self.expect_failure("is corrupt", node, "backup", "--check", self.url)
+        self.expect_failure("backup is 'good'", node, "restore", self.url, "--all")
+        node.martletctl("backup", "--prune", self.url, "--keep", 1)
+        self.assertEqual([each["name"] for each in self.sets(node)], ["good", "bad"])
+        node.martletctl("backup", self.url, "--keep", 1)
+        self.expect_values(self.restored(), values)
+
+    def test_a_backup_that_exists_is_not_reported_as_missing(self):
+        nodes = self.cluster(2)
+        self.proxy.fault = lambda _, method, path: (
+            "403" if method == "PUT" and "/node-2/complete/" in path else None)
+        self.expect_failure("was made, but", nodes[0], "backup", self.url)
+        nodes[0].martletctl("backup", "--check", self.url)
 
     def test_keys_return_to_a_running_cluster(self):
         [node] = self.cluster(1)

@@ -10,10 +10,10 @@ public import MartletRESP
 public struct KeyRestore: Sendable {
     private static let partSize = 256 << 10
 
-    /// The arguments are the key, the type, the number of earlier elements, and for each element
-    /// its name, value and expiry time.
+    /// The arguments are the key, the type, the number of earlier elements without and with those
+    /// that expire, and for each element its name, value and expiry time.
     static let spec = CommandSpec(
-        "martlet.extend", arity: -7, group: .martlet, since: "0.3.0", flags: [.write, .denyoom],
+        "martlet.extend", arity: -8, group: .martlet, since: "0.3.0", flags: [.write, .denyoom],
         categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .insert])],
         summary: "Add a part of a collection that is being restored", isInternal: true,
         needsCollections: true, run: .key(extend))
@@ -25,6 +25,8 @@ public struct KeyRestore: Sendable {
     private let replaces: Bool
     /// Where the next part of a large collection begins.
     private var nextCell: Int?
+    /// The elements of the parts so far.
+    private var written = (lasting: 0, all: 0)
     private var last: [Operation] = []
 
     /// Nil if the key is deleted or has expired.
@@ -71,16 +73,17 @@ public struct KeyRestore: Sendable {
                     [UInt8](decimal: $0.deadlineMs.map { Int64(clamping: $0) } ?? -1),
                 ]
             }
-            return Operation(
-                "martlet.extend",
-                arguments: [[type.rawValue], [UInt8](decimal: Int64(start))] + words)
+            let counts = [written.lasting, written.all].map { [UInt8](decimal: Int64($0)) }
+            written.lasting += elements.count { $0.deadlineMs == nil }
+            written.all += elements.count
+            return Operation("martlet.extend", arguments: [[type.rawValue]] + counts + words)
         }
         return last.isEmpty ? nil : last.removeFirst()
     }
 
     private static func extend(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        let offset = try arguments.requiredInteger(3)
-        let elements = stride(from: 4, to: arguments.argumentCount - 2, by: 3).map { index in
+        let (least, most) = (try arguments.requiredInteger(3), try arguments.requiredInteger(4))
+        let elements = stride(from: 5, to: arguments.argumentCount - 2, by: 3).map { index in
             HashField(
                 name: arguments.argument(index), value: arguments.argument(index + 1),
                 deadlineMs: arguments.integer(index + 2).flatMap { UInt64(exactly: $0) })
@@ -89,17 +92,23 @@ public struct KeyRestore: Sendable {
             let edits = Edits(adding: elements, to: type)
         else { throw .syntax }
         let size = elements.reduce(0) { $0 + $1.name.count + $1.value.count }
+        let lasting = elements.count { $0.deadlineMs == nil }
         return KeyOperation(.readModifyWrite, payloadSize: size) { input throws(CommandFailure) in
             let changed = CommandFailure("ERR a client has changed the key during its restore")
+            let count: Int
             switch (input.contents, type) {
-            case (.list(let list), .list):
-                if list.count - elements.count == offset { return Outcome(.ok) }
-                guard list.count == offset else { throw changed }
-            // All earlier fields of a hash may have expired.
-            case (nil, _): guard offset == 0 || type == .hash else { throw changed }
-            case (.hash, .hash), (.set, .set), (.sortedSet, .sortedSet), (.stream, .stream): break
+            case (nil, _): count = 0
+            case (.list(let list), .list): count = list.count
+            case (.hash(let hash), .hash): count = hash.count
+            case (.set(let set), .set): count = set.count
+            case (.sortedSet(let set), .sortedSet): count = set.count
+            // Its parts are counted in cells, which no view shows.
+            case (.stream, .stream): return Outcome(.ok, .edit(edits))
             case (.some, _): throw changed
             }
+            let isRepeated = count - lasting >= least && count - elements.count <= most
+            guard isRepeated || count >= least && count <= most else { throw changed }
+            if isRepeated, type == .list { return Outcome(.ok) }
             return Outcome(.ok, .edit(edits))
         }
     }

@@ -47,14 +47,18 @@ final class BackupTask {
         case .drop(let name): try remove([try find(name)].contains)
         case .dropNumber(let number): try remove { $0 == number }
         case .keep(let count):
+            var parts = try folder.parts()
+            try folder.chunked.noteCorruption(in: &parts)
             let oldest =
-                try folder.parts().filter { $0.damage == nil && !$0.isPending }.suffix(count).first?
-                .number ?? 0
+                parts.filter { $0.damage == nil && !$0.isPending }.suffix(count).first?.number ?? 0
             try remove { $0 < oldest }
         case .check(let name): try folder.verify(find(name), noteRead)
         case .checkNumber(let number): try folder.verify(number, noteRead)
         case .list, .listOwn:
-            let parts = try order.task == .list ? MemberFolder.parts(in: store) : folder.parts()
+            var parts = try order.task == .list ? MemberFolder.parts(in: store) : folder.parts()
+            for name in Set(parts.map(\.folder)) {
+                try ChunkedFolder(name, in: store).noteCorruption(in: &parts)
+            }
             report { $0.parts = parts }
             return show(parts.filter { $0.folder == BackupPart.folder(ofNode: owner) })
         }

@@ -20,6 +20,10 @@ final class OnlineRestore {
     private static let (batchKeysMax, batchBytesMax) = (512, 1 << 20)
     /// A second apart, which outlasts a restart.
     private static let attemptsMax = 60
+    /// A cache makes room within these, and a quota never does.
+    private static let fullAttemptsMax = 5
+    /// The node may be stopping.
+    private static let deletionMsMax: UInt64 = 3000
     private static let replyMsMax: UInt64 = 120_000
 
     private let selection: BackupOrder.Selection
@@ -28,6 +32,8 @@ final class OnlineRestore {
     private var batchBytes = 0
     /// The key of which only some parts are written.
     private var partial: ObjectKey?
+    /// Whether it may hold a client's writes.
+    private var isPartialChanged = false
 
     init(_ selection: BackupOrder.Selection, _ task: BackupTask) {
         (self.selection, self.task) = (selection, task)
@@ -52,11 +58,26 @@ final class OnlineRestore {
         do throws(StorageError) { try copy(choice, cache) } catch { failure = error }
         try cache.clear()
         guard let failure else { return task.report { $0.figures["percent"] = 100 } }
-        let rest =
-            partial.map {
-                ", after deleting the incomplete key \($0.bytes.percentEncoded) in database \($0.database)"
-            } ?? ""
-        throw .refused(reason: "\(failure.reason); the restore is incomplete: run it again\(rest)")
+        var reason = "\(failure.reason); the restore is incomplete"
+        if let partial, isPartialChanged || !delete(partial) {
+            reason +=
+                ", and so is the key \(Self.title(of: partial)) in database \(partial.database): "
+                + "delete it"
+        }
+        throw .refused(
+            reason: reason
+                + (failure.isDamage ? catalog.alternative(to: choice.name) : "; run it again"))
+    }
+
+    /// Otherwise the next restore would skip it as an existing key.
+    private func delete(_ key: ObjectKey) -> Bool {
+        let latch = Latch<[Reply]>()
+        task.services.onDesk(0) { $0.run([(key, Operation("DEL"))], done: latch.open) }
+        return latch.wait(timeoutMs: Self.deletionMsMax)?.first?.isError == false
+    }
+
+    private static func title(of key: ObjectKey) -> String {
+        "'\(String(decoding: key.bytes, as: UTF8.self).printable)'"
     }
 
     private func isSelected(_ key: ObjectKey) -> Bool {
@@ -139,11 +160,11 @@ final class OnlineRestore {
             for (index, reply) in zip(open, results) {
                 replies[index] = reply
                 guard let error = reply.errorLine,
-                    attempts == Self.attemptsMax
+                    attempts >= (error.code == "OOM" ? Self.fullAttemptsMax : Self.attemptsMax)
                         || ["ERR", "WRONGTYPE", "DISKFULL"].contains(error.code)
                 else { continue }
-                throw .refused(
-                    reason: "key \(commands[index].key.bytes.percentEncoded): \(error.text)")
+                isPartialChanged = error.code == "ERR"
+                throw .refused(reason: "key \(Self.title(of: commands[index].key)): \(error.text)")
             }
             open.removeAll { !replies[$0].isError }
         }

@@ -39,6 +39,10 @@ final class Restoration {
                 return log.info("'restore' is ignored: the data directory is not empty", [:])
             }
             begun()
+            // Marked first: after any failure, a start without 'restore' must not serve no data.
+            do throws(StorageError) { try BackupFolder.beginRestoring(into: directory) } catch {
+                throw RestorePlan.Failure(reason: "'restore': \(error.reason)")
+            }
             try Restoration(configuration, filesMax: filesMax, log).restore()
         } catch {
             throw StartFailure(
@@ -93,7 +97,6 @@ final class Restoration {
             if configuration.restoresKeys || plan.scope != .cluster {
                 try checkSpace(for: plan.bytesNeeded)
             }
-            try BackupFolder.beginRestoring(into: directory)
             log.info("restoring", ["name": .text(choice.name)])
             let (field, number) =
                 try plan.scope == .cluster
@@ -185,7 +188,8 @@ final class Restoration {
             guard try storage.write(batch, mayStall: true) == .written else {
                 throw .full(
                     reason:
-                        "\(directory) is full after \(percent) % of the backup: see 'restore-keys'")
+                        "\(directory) has only RocksDB's reserve left after \(percent) % of the "
+                        + "backup: free space, lower 'memory', or see 'restore-keys'")
             }
             batch.clear()
         }

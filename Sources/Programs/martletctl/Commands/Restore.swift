@@ -17,7 +17,8 @@ extension Subcommand {
               --all                all keys
               --replace            also overwrite the keys that exist
 
-            It continues if martletctl exits. 'martletctl backup --stop' cancels it.
+            It continues if martletctl exits. 'martletctl backup --stop' cancels it. If its node
+            exits meanwhile, a large key may be incomplete: run it again with --replace.
             """,
         run: { invocation throws(Failure) in
             let (directory, order) = try restoreOrder(invocation.words[...])
@@ -70,6 +71,8 @@ extension Subcommand {
         guard let source, isSelected, Set(fields.map(\.name)).count == fields.count else {
             throw .usage("'restore' needs a backup, and --all or one --prefix or --database")
         }
+        guard !all.contains("--all") || !all.contains("--prefix") && !all.contains("--database")
+        else { throw .usage("'--all' excludes '--prefix' and '--database'") }
         try BackupWords.check(location: source.path)
         return (
             source.path,
