@@ -90,7 +90,7 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     report.paragraph(
         "Three nodes with `memory 256mb` back up values of 10 KB to a local directory, and again"
         " after 1 % of the keys have changed. Rate and memory are of an idle cluster. The pause and"
-        f" p99 are under YCSB B at {jobs.RATE:,} requests a second, with full backups back to back.")
+        f" p99 are under YCSB B at {jobs.RATE:,} requests a second, during full backups.")
     sizes = [100] if runner.settings.quick else [100, 1000]
     report.table(
         ["data", "rate", "memory added per node", "pause", "p99 alone", "p99 beside backups",

@@ -68,9 +68,10 @@ def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
     cluster.nodes[0].send(["NO-SUCH-COMMAND"])
     labels: dict[str, set[str]] = {}
     nodes = [*cluster.nodes, start_tls_node(cluster)]
-    subprocess.check_output([
-        cluster.binaries / "martletctl", "--admin", nodes[0].admin, "backup",
-        cluster.directory / "backups"])
+    log = cluster.directory / "backup.log"
+    words = ["--admin", f"127.0.0.1:{nodes[0].admin_port}", "backup", str(log.with_name("backups"))]
+    if cluster.spawn("martletctl", words, log).wait() != 0:
+        raise RuntimeError(log.read_text())
     for text in (node.request("/metrics") for node in nodes):
         for name, pairs in re.findall(r"^(martlet_\w+)(\{.*\})? ", text, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', pairs))
