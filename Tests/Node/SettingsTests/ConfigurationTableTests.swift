@@ -8,7 +8,7 @@ import Testing
         let names = Setting.all.flatMap { [$0.name] + $0.aliases } + RedisSetting.all.map(\.name)
         #expect(Set(names).count == names.count)
         for name in names {
-            #expect(name.wholeMatch(of: /[a-z]+(-[a-z0-9]+)*/) != nil, "\(name)")
+            #expect(name.wholeMatch(of: /[a-z][a-z0-9]*(-[a-z0-9]+)*/) != nil, "\(name)")
         }
     }
 

@@ -90,4 +90,4 @@ class Forwarder(http.server.BaseHTTPRequestHandler):
         with contextlib.suppress(ConnectionError):
             self.wfile.write(reply)
 
-    do_GET = do_PUT = do_DELETE = forward  # noqa: N815
+    do_GET = do_PUT = do_DELETE = forward

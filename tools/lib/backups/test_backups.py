@@ -79,7 +79,7 @@ class Backups(unittest.TestCase):
     def cluster(self, count, settings=None):
         nodes = [self.node() for _ in range(count)]
         form_cluster(nodes, BINARIES, self.settings | (settings or {}))
-        wait_for("moves to end", lambda: not nodes[0].get("/v1/transfers")["transfers"])
+        wait_for("moves to end", lambda: not nodes[0].get("/v1/transfers")["moving"])
         return nodes
 
     def restored(self, suffix=""):
@@ -283,7 +283,8 @@ class Backups(unittest.TestCase):
         nodes[1].call("SET", "k", "late")
         last = max(numbers())
         wait_for("backups without node 1", lambda: max(numbers()) > last + 1)
-        age = re.search(r"\nmartlet_backup_age_seconds (\d+)", nodes[1].request("GET", "/metrics")[2])
+        metrics = nodes[1].request("GET", "/metrics")[2]
+        age = re.search(r"\nmartlet_backup_age_seconds (\d+)", metrics)
         self.assertLess(int(age[1]), 60)
         for node in nodes:
             node.kill()
@@ -306,7 +307,8 @@ class Backups(unittest.TestCase):
         # They sort before the real chunks.
         unused = [f"{self.folder.name}/node-1/chunks/{number:064x}" for number in range(2100)]
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(lambda key: self.s3.put_object(Bucket=BUCKET, Key=key, Body=b"x"), unused))
+            list(pool.map(
+                lambda key: self.s3.put_object(Bucket=BUCKET, Key=key, Body=b"x"), unused))
         self.expect_values(self.restored(), values)
         node.martletctl("backup", self.url, "--name", "second")
         node.martletctl("backup", "--prune", self.url, "--keep", 1)

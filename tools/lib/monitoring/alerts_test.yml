@@ -127,6 +127,14 @@ tests:
         values: 5+1x70
       - series: 'martlet_topology_epoch{job="martlet-bad"}'
         values: 5x70
+      - series: 'martlet_backup_period_seconds{job="martlet-good"}'
+        values: 900x70
+      - series: 'martlet_backup_period_seconds{job="martlet-bad"}'
+        values: 900x70
+      - series: 'martlet_backup_age_seconds{job="martlet-good"}'
+        values: 1000x70
+      - series: 'martlet_backup_age_seconds{job="martlet-bad"}'
+        values: 1000+60x70
       - series: 'martlet_build_info{job="martlet-good", commit="a"}'
         values: 1x20
       - series: 'martlet_build_info{job="martlet-bad", commit="a"}'
