@@ -2,7 +2,8 @@ public import MartletEssentials
 
 /// The files of one member's backup, as chunks that are named by their SHA-256.
 ///
-///     {"version": 1, "note": `BackupNote`, "time", "files": [{"name", "size", "identity", "chunks"}]}
+///     {"version": 1, "note": `BackupNote`, "time",
+///      "files": [{"name", "size", "identity", "chunks"}]}
 ///
 /// On disk. Names may be added, never changed.
 public struct BackupManifest: Equatable, Sendable {

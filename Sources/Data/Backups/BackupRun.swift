@@ -1,6 +1,6 @@
 public import MartletEssentials
 
-/// How a `BackupRun` reaches the members: `martletctl` by HTTP, a node's schedule over its peer links.
+/// How a `BackupRun` reaches the members: `martletctl` by HTTP, a schedule over the peer links.
 public protocol BackupTransport {
     /// A name that follows the clock.
     var newName: String { get }

@@ -28,7 +28,8 @@ public struct BackupSurvey {
             }
         }
         // A member's view of its own folder counts; any other's only in place of it.
-        let folders = Set(all.map(\.part.folder)).sorted()
+        let distinct = Set(all.map(\.part.folder))
+        let folders = distinct.sorted()
         all = folders.flatMap { folder in
             let seen = all.filter { $0.part.folder == folder }
             let owner = BackupPart.node(ofFolder: folder)

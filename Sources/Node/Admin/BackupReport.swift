@@ -55,8 +55,8 @@ public struct BackupReport: Sendable, Equatable {
     /// included.
     public var parts: [BackupPart]?
 
-    /// Each where it applies: `operation` (identifies the order), `done_bytes`, `total_bytes`, `cut`,
-    /// `pause_ms`, and of a restore `percent`, `keys_restored` and `keys_skipped`.
+    /// Each where it applies: `operation` (identifies the order), `done_bytes`, `total_bytes`,
+    /// `cut`, `pause_ms`, and of a restore `percent`, `keys_restored` and `keys_skipped`.
     public var figures: [String: Int] = [:]
     /// The report of the order before, whose sender may not have seen its end yet.
     public var previous: JSON?

@@ -9,8 +9,8 @@ public import MartletStorage
 ///     manifests/NUMBER    the SHA-256 of the rest, a newline, and a `BackupManifest`
 ///     complete/NUMBER     the same without files, once all members have stored their manifests
 ///
-/// Objects are written in this order, and removed in the reverse. An empty `corrupt/SHA-256` names a
-/// chunk that has failed verification, until a backup has stored it again.
+/// Objects are written in this order, and removed in the reverse. An empty `corrupt/SHA-256` names
+/// a chunk that has failed verification, until a backup has stored it again.
 public struct ChunkedFolder {
     /// Is told of each chunk: its size, and whether it was transferred.
     public typealias Progress = (_ bytes: Int, _ isCopied: Bool) throws(StorageError) -> Void

@@ -43,8 +43,8 @@ public final class PinnedFiles: Sendable {
         return try BackupDatabase.read(directory + "/" + file.name, range)
     }
 
-    /// Changes whenever the contents of an SST file do; nil for other files. Its name is not enough,
-    /// since a restored node uses names again and a repair drops blocks in place.
+    /// Changes whenever the contents of an SST file do; nil for other files. Its name is not
+    /// enough, since a restored node uses names again and a repair drops blocks in place.
     public func identity(of file: File) -> String? {
         var facts = stat()
         guard file.name.hasSuffix(".sst"), unsafe stat(directory + "/" + file.name, &facts) == 0

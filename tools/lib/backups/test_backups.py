@@ -163,7 +163,8 @@ class Backups(unittest.TestCase):
     def test_a_backup_resumes_and_survives_a_bad_network(self):
         [node] = self.cluster(1)
         values = fill(node, 200)
-        self.proxy.fault = lambda _, __, path: "403" if "/manifests/" in path else None
+        self.proxy.fault = lambda _, method, path: (
+            "403" if method == "PUT" and "/manifests/" in path else None)
         self.expect_failure("does not know the access key", node, "backup", self.url)
         self.expect_refusal("holds no backup")
         largest = self.chunks()[0]
@@ -233,7 +234,7 @@ class Backups(unittest.TestCase):
         nodes[0].martletctl("backup", "--check", self.url)
 
     def test_keys_return_to_a_running_cluster(self):
-        [node] = self.cluster(1)
+        [node] = self.cluster(1, {"flush": "yes"})
         elements = [b"%01000d" % number for number in range(6000)]
         for start in range(0, len(elements), 1000):
             node.call("RPUSH", "user:list", *elements[start:start + 1000])

@@ -99,7 +99,8 @@ final class OnlineRestore {
             }
             guard let object,
                 let restore = KeyRestore(
-                    object, replaces: selection.replaces, nowMs: task.services.clusterTimeUs / 1000),
+                    object, replaces: selection.replaces,
+                    nowMs: task.services.clusterTimeUs / 1000),
                 !object.isCorrupt
             else { return }
             guard !restore.hasMore else { return try write(restore, of: object, to: key) }

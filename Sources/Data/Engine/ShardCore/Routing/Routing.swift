@@ -306,8 +306,8 @@ struct Routing: Sendable {
         transfers.find(partition)
     }
 
-    /// Whether this node or `peer` is receiving the partition, and the move is paused. An unverified
-    /// partition is compared all the same, since it is not served until then.
+    /// Whether this node or `peer` is receiving the partition, and the move is paused. An
+    /// unverified partition is compared all the same, since it is not served until then.
     func isHeldBack(_ partition: PartitionID, with peer: NodeNumber) -> Bool {
         guard isPaused, !unverified.contains(partition), let transfer = transfer(of: partition),
             transfer.isCopying
