@@ -29,7 +29,10 @@ public final class BackupCut {
     ) {
         (self.members, self.done, startedNs) = (members, done, desk.loop.now.monotonicNs)
         self.desk = desk
-        request = CutRequest(step: .holdCommands, cut: cut, epoch: desk.host.topology.epoch)
+        let topology = desk.host.topology
+        request = CutRequest(
+            step: .holdCommands, cut: cut, epoch: topology.epoch,
+            hasAllMembers: members.count == topology.activeMembers.count)
     }
 
     /// - Parameter cut: is not used for any other attempt.

@@ -17,6 +17,7 @@ struct CutRequest: Sendable {
     }
 
     // On the wire: this word; and the step (1), the cut and the epoch (8 each, little-endian).
+    // The step's top bit is `hasAllMembers`.
     private static let word = Array("martlet.cut".utf8)
     /// So that the coordinator hears of the obstacle before the lease ends.
     private static let waitNsMax: UInt64 = 400_000_000
@@ -24,9 +25,10 @@ struct CutRequest: Sendable {
     var step: Step
     let cut: UInt64
     let epoch: UInt64
+    let hasAllMembers: Bool
 
     var words: [[UInt8]] {
-        var bytes = [step.rawValue]
+        var bytes: [UInt8] = [step.rawValue | (hasAllMembers ? 0x80 : 0)]
         bytes.appendLittleEndian(cut)
         bytes.appendLittleEndian(epoch)
         return [Self.word, bytes]
@@ -59,10 +61,10 @@ extension CutRequest {
     init?(words: [[UInt8]]) {
         guard words.count == 2, words[0] == Self.word else { return nil }
         var reader = ByteReader(words[1])
-        guard let step = try? Step(rawValue: reader.readByte()),
+        guard let first = try? reader.readByte(), let step = Step(rawValue: first & 0x7F),
             let cut = try? reader.readLittleEndian(UInt64.self),
             let epoch = try? reader.readLittleEndian(UInt64.self)
         else { return nil }
-        self.init(step: step, cut: cut, epoch: epoch)
+        self.init(step: step, cut: cut, epoch: epoch, hasAllMembers: first & 0x80 != 0)
     }
 }

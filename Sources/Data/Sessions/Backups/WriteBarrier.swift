@@ -58,8 +58,10 @@ final class WriteBarrier {
             return state.writtenBatch < settled?.lastBatch ?? 0
                 ? .waiting("the disk is behind") : .done
         case .release:
-            // A member that takes no part may be running all the same.
-            return settled?.preparedWrites == desk.host.cutState.preparedWrites
+            // A member that takes no part may be running all the same. Without one, a prepared
+            // write can only be a log's late copy of a transaction that its leader has applied.
+            return request.hasAllMembers && settled != nil
+                || settled?.preparedWrites == desk.host.cutState.preparedWrites
                 ? .done : .failed("a transaction was prepared during the pause")
         }
     }
