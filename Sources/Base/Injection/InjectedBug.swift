@@ -215,6 +215,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case reordersGroups
     /// Two transactions hold a key if its arbiter has failed or returned between their requests.
     case ignoresOtherArbiters
+    /// A locking round misses the previous holder's write if the arbiter cannot show its copy.
+    case trustsUnreadableArbiter
     /// A transaction's steps go to another primary than the one that has its branch.
     case reroutesSteps
     /// A transaction's commit is queued behind a command that waits for its lock.

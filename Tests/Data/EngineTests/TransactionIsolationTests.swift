@@ -1,5 +1,6 @@
 import MartletCommands
 import MartletEssentials
+import MartletInjection
 import MartletMembership
 import MartletPlacement
 import MartletRESP
@@ -71,6 +72,33 @@ import Testing
         test.cluster.wait(ms: 400)
         try test.ask(between, at: 2)
         #expect(try (test.ask("MULTI; SET x 1; EXEC", on: watcher) != .array([.ok])) == isChange)
+    }
+
+    @Test(arguments: [InjectedBug?.none, .trustsUnreadableArbiter])
+    func `commands exclude each other while their arbiter is unverified`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let test = try SessionCluster { $0.weather.messageMs = 12 }
+            let clients = try (0..<2).map { try test.send("PING", at: 2 + $0) }
+            var seen: [Int64] = []
+            for _ in 0..<4 {
+                test.cluster.stop(1)
+                test.cluster.wait(ms: 100)
+                test.cluster.wipe(1)
+                test.cluster.start(1)
+                for _ in 0..<2000 {
+                    test.cluster.wait(ms: 1)
+                    for client in clients where client.openCount == 0 {
+                        if case .integer(let value) = client.answered[0].reply {
+                            seen.append(value)
+                        }
+                        try test.send("INCR k", on: client)
+                    }
+                }
+                for client in clients { try test.replies(client) }
+            }
+            #expect(seen.count > 100)
+            #expect((Set(seen).count == seen.count) == (bug == nil))
+        }
     }
 
     @Test func `a client's short timeout does not weaken the locks of others`() throws {

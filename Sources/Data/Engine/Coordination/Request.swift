@@ -57,6 +57,8 @@ public struct Request: Sendable {
     var hasOwnClock = false
     /// Whether a replica has refused its lock for that of a round with another arbiter.
     var wasRefused = false
+    /// Whether an arbiter has failed to show its copy: see `RoundLocks.reliesOnArbiter`.
+    var locksArbiterFirst = false
     /// Whether a `ReplyHandle` may take the place of a large reply.
     public var mayStream = false
     /// See `KeyRequest.stableSinceNs`.

@@ -16,11 +16,15 @@ final class TransactionLane {
 /// one commit per group, and nodes get it in turns. Confined to its loop.
 final class TransactionScheduler {
     private static let countMax = 1 << 16
+    private static let hotKeysMax = 256
 
     private unowned let desk: ClientDesk
     /// A lane with transactions is in one of these lines, or with a driver.
     private var ready = FIFO<TransactionLane>()
     private var byBusyKey = KeyTable<FIFO<TransactionLane>>()
+    /// Keys that have had a line in this second. Trying one would mostly fail, and waste the locks
+    /// on the transaction's other keys.
+    private var hotKeys = KeyTable<Void>()
     private var long = FIFO<TransactionLane>()
     private var longRunner: Transaction?
     private var drivers: [Driver] = []
@@ -75,8 +79,9 @@ final class TransactionScheduler {
 
     private func contendedKey(of transaction: Transaction) -> ObjectKey? {
         guard transaction.failures == 0 else { return nil }
-        return transaction.busyKey.take()
-            ?? (byBusyKey.isEmpty ? nil : transaction.keys.first { byBusyKey.contains($0) })
+        if let key = transaction.busyKey.take() { return key }
+        guard !byBusyKey.isEmpty || !hotKeys.isEmpty else { return nil }
+        return transaction.keys.first { byBusyKey.contains($0) || hotKeys.contains($0) }
     }
 
     private func lineUp(_ lane: TransactionLane, for key: ObjectKey) {
@@ -116,6 +121,9 @@ final class TransactionScheduler {
     func endLine(for key: ObjectKey, _ group: TransactionGroup, failures: Int) {
         guard let index = byBusyKey.index(of: key) else { fatalError("nobody waits for the key") }
         var line = byBusyKey.remove(at: index)
+        if line.count > 1, hotKeys.count < Self.hotKeysMax, !hotKeys.contains(key) {
+            hotKeys.insert((), for: key)
+        }
         while failures == 0, let lane = line.first, group.hasRoom(for: lane.queue[0]) {
             _ = line.popFirst()
             take(from: lane, into: group)
@@ -173,7 +181,10 @@ final class TransactionScheduler {
         return !resting.isEmpty || !ready.isEmpty
     }
 
-    func secondPassed() { for driver in drivers { driver.secondPassed() } }
+    func secondPassed() {
+        hotKeys = KeyTable()
+        for driver in drivers { driver.secondPassed() }
+    }
 
     /// See `ClientDesk.discardAll`.
     func discardAll() {

@@ -130,7 +130,7 @@ enum Mistake: Sendable {
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
             .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
-            .reordersGroups:
+            .reordersGroups, .trustsUnreadableArbiter:
             [.transfers]
         case .readsYoungValues: [.transfers, .bank]
         case .cutsDuringCommits: [.transfers, .pairs]
@@ -152,7 +152,7 @@ enum Mistake: Sendable {
             .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
-            .waitsAtFormerHome, .readsYoungValues, .reordersGroups:
+            .waitsAtFormerHome, .readsYoungValues, .reordersGroups, .trustsUnreadableArbiter:
             .races
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
             .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica, .expiresWithoutLogging,

@@ -54,7 +54,7 @@ extension PlantedBug {
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.strictlySerializable]
         case .readsYoungValues, .reordersGroups, .readsPassTransactions, .transactionsAlwaysWait,
-            .dropsLocksOfLostDrivers,
+            .dropsLocksOfLostDrivers, .trustsUnreadableArbiter,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters:
             [.transactionsAtomic, .strictlySerializable, .locksInTime]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,

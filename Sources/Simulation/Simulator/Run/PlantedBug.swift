@@ -261,6 +261,7 @@ public struct PlantedBug: Sendable {
         case .readsPassTransactions: ("a read does not wait for a transaction", 300)
         case .transactionsAlwaysWait: ("a transaction waits for keys in any order", 30)
         case .dropsLocksOfLostDrivers: ("a lost driver's transaction is not recovered", 300)
+        case .trustsUnreadableArbiter: ("a lock's holder misses the previous one's write", 300)
         case .ignoresOtherArbiters: ("a new arbiter grants a transaction's key again", 300)
         case .reroutesSteps: ("a transaction's steps miss its branch", 100)
         case .queuesStepsBehindWaiters: ("a commit waits behind a waiter for its lock", 300)

@@ -144,7 +144,8 @@ final class Simulation {
     }
 
     private func crashOneAtATime() {
-        var (crashes, left) = (SingleCrashes(), plan.crashSteps)
+        var crashes = SingleCrashes(mayCopyDirectory: cluster.options.n >= 3)
+        var left = plan.crashSteps
         while left > 0 || crashes.isNodeDown, !isBroken {
             crashes.step(cluster, mayCrash: left > 0, &random)
             healthyStep(hasCrashes: true)

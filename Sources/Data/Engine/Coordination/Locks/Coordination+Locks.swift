@@ -148,6 +148,14 @@ extension Coordination {
         locks.untilNs = context.now.monotonicNs + waitNs
         locks.mode = LockMode(
             isExclusive: false, locks.arbiterNodes(of: replicas), claim: request.claim)
+        // A full disk may have refused the previous holder's write.
+        let isArbiterFull =
+            !context.fullPeers.isEmpty
+            && (0..<replicas.holders).contains {
+                locks.arbiters.contains($0) && context.fullPeers.low.contains(replicas.nodes[$0])
+            }
+        locks.orderRequests(
+            own: replicas.own, afterArbiters: request.locksArbiterFirst || isArbiterFull)
         locks.followsTransaction =
             keyLocks.claimCount > 0 && keyLocks.claimsEndNs(on: request.key) != nil
         // Nodes may disagree about the arbiter for long, and the key must stay writable.
@@ -247,6 +255,20 @@ extension Coordination {
         guard let (next, effect) = progress else { fatalError("the read has ended") }
         if !next.isEmpty { requestLocks(at: next, of: id, &store, &context) }
         continueRead(id, with: effect, &store, &context)
+    }
+
+    /// A reachable replica has not shown its copy: it is unverified, corrupt or overloaded. If the
+    /// round has relied on it, the commands try again in one that does not.
+    mutating func noteMissingCopy(of node: NodeNumber, in id: UInt64) {
+        guard let round = reads.rounds[id], round.isAwaitingLocks, round.locks.reliesOnArbiter,
+            let place = round.replicas.holderPlace(of: node), round.locks.arbiters.contains(place),
+            round.locks.awaited.contains(place)
+        else { return }
+        if injected(.trustsUnreadableArbiter) { return }
+        _ = reads.rounds.update(id) { $0.isStale = true }
+        for lane in queues.waitingLanes(of: round.queue) {
+            queues.update(queues.head(of: lane)) { $0.locksArbiterFirst = true }
+        }
     }
 
     /// Goes on without the locks that have not been granted in time.

@@ -18,7 +18,8 @@ struct RoundLocks: Sendable {
     private(set) var arbiters = PlaceSet()
     /// The places that have not responded yet.
     private(set) var awaited = PlaceSet()
-    /// The second arbiter, until the first has responded.
+    /// Not asked yet: the second arbiter until the first has responded, and the places that follow
+    /// the arbiters.
     private(set) var deferred = PlaceSet()
     /// When the round stops waiting.
     var untilNs: UInt64 = 0
@@ -27,6 +28,9 @@ struct RoundLocks: Sendable {
     /// Whether another transaction has had the key during the round. Its commands must then see
     /// the key as it is at the end.
     var followsTransaction = false
+    /// Whether another node may respond before the previous holder of the lock has written. The
+    /// round then relies on the arbiter's copy to show that write.
+    private(set) var reliesOnArbiter = false
 
     init() {}
 
@@ -47,6 +51,15 @@ struct RoundLocks: Sendable {
         deferred.insert(replicas.nodes[other] < replicas.nodes[current] ? current : other)
     }
 
+    /// - Parameter afterArbiters: whether the other nodes are asked only once the arbiters have
+    ///   granted their locks. That takes a second round trip.
+    mutating func orderRequests(own: Int?, afterArbiters: Bool) {
+        var others = places.subtracting(arbiters)
+        if let own { _ = others.remove(own) }
+        if afterArbiters { deferred = deferred.union(others) }
+        reliesOnArbiter = !afterArbiters && !others.isEmpty
+    }
+
     func arbiterNodes(of replicas: ReplicaSet) -> Arbiters {
         var nodes = (0..<replicas.holders).lazy.filter(arbiters.contains).makeIterator()
         return Arbiters(
@@ -56,7 +69,10 @@ struct RoundLocks: Sendable {
     /// The place has granted or refused its lock. Returns the places to ask now.
     mutating func noteResponse(from place: Int) -> PlaceSet {
         guard awaited.remove(place), arbiters.contains(place) else { return PlaceSet() }
-        return exchange(&deferred, with: PlaceSet()).intersection(awaited)
+        let due =
+            awaited.intersection(arbiters).isEmpty ? deferred : deferred.intersection(arbiters)
+        deferred = deferred.subtracting(due)
+        return due.intersection(awaited)
     }
 
     /// Stops waiting. Returns the places that were asked and are silent, and those never asked.

@@ -151,7 +151,10 @@ extension Coordination {
         _ id: UInt64, _ response: ReadRound.Response, from node: NodeNumber,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if case .failed = response { addFallbacks(to: id, &context) }
+        if case .failed = response {
+            if context.routing.canReach(node) { noteMissingCopy(of: node, in: id) }
+            addFallbacks(to: id, &context)
+        }
         // A late response.
         guard let progress = reads.rounds.update(id, { $0.apply(response, from: node) }) ?? nil
         else { return }
