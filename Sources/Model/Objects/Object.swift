@@ -117,10 +117,16 @@ public struct Object: Sendable, Equatable {
     /// in its own time, and nobody needs to hear of it.
     public var lastingFingerprint: UInt64 { fingerprint(of: 6, seed: context.fingerprint) }
 
-    /// Of a live object: changes when a client writes it or a field expires, but not when only its
-    /// causal context changes.
+    /// Of a live object: changes when a client writes it or a field expires, but not when expired
+    /// fields are removed or actors are retired. It visits the expired fields.
     public func valueFingerprint(nowMs: UInt64) -> UInt64 {
-        fingerprint(of: 6, seed: UInt64(expiredFieldCount(nowMs: nowMs)))
+        var live = self
+        if let tables = collections?.tables, expiredFieldCount(nowMs: nowMs) > 0 {
+            live.collections?.tables = tables.map { $0.live(nowMs: nowMs) }
+        }
+        // A mark affects only the increments of its own actor.
+        live.covered.removeAll { mark in !entries.contains { $0.dot.actor == mark.actor } }
+        return live.fingerprint(of: 6, seed: 0)
     }
 
     /// - Parameter parts: which of `Entry.parts` count.

@@ -73,6 +73,54 @@ import Testing
         #expect(try (test.ask("MULTI; SET x 1; EXEC", on: watcher) != .array([.ok])) == isChange)
     }
 
+    @Test(arguments: [ConsistencyMode.ordered, .linearizable], [false, true])
+    func `WATCH notices the expiry of fields, and not their removal`(
+        mode: ConsistencyMode, expiresFirst: Bool
+    ) throws {
+        let test = try SessionCluster { ($0.bounds.inlineCells, $0.comparesTrees) = (1, true) }
+        test.setKeyspace("k", mode: mode)
+        let watcher = try test.send("HSET k a 1 b 1 c 1 d 1 e 1; HPEXPIRE k 300 FIELDS 3 a b c")
+        try test.replies(watcher)
+        if expiresFirst { test.cluster.wait(ms: 400) }
+        try test.ask("WATCH k", on: watcher)
+        test.cluster.wait(ms: 400)
+        #expect(try test.ask("HLEN k", at: 2) == .integer(2))
+        test.cluster.wait(ms: 400)
+        #expect(test.cluster.held(ObjectKey(Array("k".utf8)), by: 1)?.cellCount == 2)
+        #expect(
+            try (test.ask("MULTI; SET x 1; EXEC", on: watcher) == .array([.ok])) == expiresFirst)
+    }
+
+    @Test func `WATCH notices neither the sweep nor the purge of absent keys`() throws {
+        let test = try SessionCluster { ($0.purgeRestMs, $0.comparesTrees) = (500, true) }
+        let cluster = test.cluster
+        try test.ask("SET a v PX 50; SADD b v; PEXPIRE b 50; INCR c; PEXPIRE c 50; SET d v; DEL d")
+        cluster.wait(ms: 100)
+        let watchers = try (1...2).map { try test.send("WATCH a b c d", at: $0) }
+        for watcher in watchers { try test.replies(watcher) }
+        for node in 1...3 { cluster.sweep(node) }
+        cluster.wait(ms: 20)
+        #expect(try test.ask("MULTI; SET x 1; EXEC", on: watchers[0]) == .array([.ok]))
+        for _ in 0..<300 where cluster.nodes.contains(where: { $0.disk.keys.count > 1 }) {
+            cluster.wait(ms: 100)
+        }
+        #expect(cluster.nodes.allSatisfy { $0.disk.keys.count == 1 })
+        #expect(try test.ask("MULTI; SET x 2; EXEC", on: watchers[1]) == .array([.ok]))
+    }
+
+    @Test func `WATCH does not notice the repair of a replica`() throws {
+        let test = try SessionCluster { $0.bounds.inlineCells = 1 }
+        try test.ask("SADD s a b c; SET k old")
+        test.cluster.crash(3, losesPower: false)
+        test.cluster.wait(ms: 100)
+        let watcher = try test.send("SADD s d; SET k new; WATCH s k")
+        try test.replies(watcher)
+        test.cluster.start(3)
+        test.cluster.wait(ms: 2000)
+        #expect(try test.ask("SCARD s", at: 3) == .integer(4))
+        #expect(try test.ask("MULTI; SET x 1; EXEC", on: watcher) == .array([.ok]))
+    }
+
     @Test func `a client's short timeout does not weaken the locks of others`() throws {
         let test = try SessionCluster { $0.weather.messageMs = 6 }
         let clients = try (0..<6).map { try test.send("PING", at: 1 + $0 % 3) }

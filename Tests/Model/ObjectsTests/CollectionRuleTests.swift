@@ -33,6 +33,33 @@ struct CollectionRuleTests {
         #expect(try merged() == "z")
     }
 
+    @Test mutating func `the value's fingerprint follows expiry, and not the sweep after it`() {
+        a.set("kept", "1")
+        a.set("f", "1", .set(2_000))
+        let (before, after) = (
+            a.object.valueFingerprint(nowMs: 1_999), a.object.valueFingerprint(nowMs: 2_000)
+        )
+        #expect(before != after)
+        (a.nowMs, a.actor) = (2_000, Actor(node: a.actor.node, epochMs: 8))
+        a.object.retireActors(of: a.actor.node, beforeEpochMs: 8)
+        a.write(.edit(.hash([])))
+        #expect(a.object.cellCount == 1 && a.object.context.hasRetiredActors)
+        #expect(a.object.valueFingerprint(nowMs: 2_000) == after)
+        a.set("g", "1")
+        a.edit(.remove(Site.bytes("g")))
+        #expect(a.object.valueFingerprint(nowMs: 2_000) != after)
+    }
+
+    @Test mutating func `retiring a former member keeps a string's value fingerprint`() throws {
+        b.write(.increment(1))
+        try a.take(b)
+        a.write(.assign(f, deadline: .remove))
+        let before = a.object.valueFingerprint(nowMs: a.nowMs)
+        try #require(a.object.covered.count == 1)
+        a.object.retire(a.object.idleActors(of: [b.actor.node]))
+        #expect(a.object.covered.isEmpty && a.object.valueFingerprint(nowMs: a.nowMs) == before)
+    }
+
     @Test mutating func `concurrent assignments resolve by timestamp`() throws {
         b.set("f", "late")
         a.set("f", "early")

@@ -13,6 +13,8 @@ extension CellTable {
     ) {
         if totals.expiringCount > 0 { self = live(nowMs: nowMs) }
         switch edits {
+        // It writes no element, and a new type entry would look like a write to `WATCH`.
+        case .hash(let edits) where edits.isEmpty: return
         case .hash(let edits): apply(edits, event, retiring: retiring)
         case .set(let edits): apply(edits, event)
         case .sortedSet(let edits): apply(edits, event, retiring: retiring)
