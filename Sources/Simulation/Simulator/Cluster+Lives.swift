@@ -102,9 +102,7 @@ extension Cluster {
             self[index].disk.scan(
                 .meta, from: LogRecords.keysStart, to: LogRecords.keysEnd, .unlimited
             ).records)
-        let intents = self[index].disk.scan(
-            .meta, from: IntentRecord.keysStart, to: IntentRecord.keysEnd, .unlimited
-        ).records.compactMap(IntentRecord.init)
+        let intents = self[index].disk.intents
         if logs == nil { violations.append("the records of the logs cannot be read") }
         for shard in 0..<shards {
             let accounts = self[index].disk.hintAccounts(shard: shard, of: sharding)

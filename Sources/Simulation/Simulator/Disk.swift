@@ -223,6 +223,11 @@ struct Disk {
             .compactMap { NodeFactKey.gap(in: $0.key) }
     }
 
+    var intents: [IntentRecord] {
+        scan(.meta, from: IntentRecord.keysStart, to: IntentRecord.keysEnd, .unlimited).records
+            .compactMap(IntentRecord.init)
+    }
+
     /// Loses what was not synced, but for the first `survivors` batches of the log; returns the
     /// keys whose newest state is gone.
     mutating func losePower(survivors: Int) -> [ObjectKey] {

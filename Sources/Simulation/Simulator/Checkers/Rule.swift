@@ -61,7 +61,7 @@ enum Rule: String, CaseIterable, Sendable {
     case sizeBoundsHold = "size bounds hold"
     case strictlySerializable = "strictly serializable"
 
-    // Checked by the run itself: malformed traffic, and the time limits after faults have ended.
+    // Checked by the run itself: malformed messages and records, and time limits after the faults.
     case wellFormedProtocol = "the protocol"
     case everybodyIsSeen = "all members reachable"
     case comesToRest = "quiescence"

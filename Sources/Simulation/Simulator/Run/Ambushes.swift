@@ -13,6 +13,9 @@ struct Ambushes {
     private var damageNs: UInt64?
     /// What waits for a client to be shown something, and how many such reads may still pass.
     private var awaited: (fault: Fault, readsLeft: Int)?
+    /// Until when a blackout waits for a partial commit.
+    private var blackoutNs: UInt64?
+    private var commits: PartialCommits
     /// A key of which one replica is damaged must not lose another one: nothing could bring it
     /// back.
     private var damaged: [ObjectKey] = []
@@ -22,11 +25,32 @@ struct Ambushes {
     init(_ scene: Scene, _ random: inout SeededRandom) {
         self.scene = scene
         self.random = SeededRandom(seed: random.next())
+        commits = PartialCommits(scene.cluster)
     }
 
     mutating func end() {
         damageNs = nil
         awaited = nil
+        blackoutNs = nil
+    }
+
+    // MARK: Commits
+
+    /// Returns false: nothing has happened yet.
+    mutating func planBlackout() -> Bool {
+        if blackoutNs == nil {
+            blackoutNs = cluster.timeNs + random.durationNs(upToMs: Self.patienceMs)
+        }
+        return false
+    }
+
+    /// Whether the planned blackout happens now: during a commit, or because time is over.
+    mutating func takeBlackout() -> Bool {
+        guard let dueNs = blackoutNs, commits.next() != nil || cluster.timeNs >= dueNs else {
+            return false
+        }
+        blackoutNs = nil
+        return true
     }
 
     // MARK: Damaged records

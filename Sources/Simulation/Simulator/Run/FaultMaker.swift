@@ -64,6 +64,10 @@ final class FaultMaker {
                 plan(.start(node), upToMs: 20)
             }
         }
+        if ambushes.takeBlackout() {
+            note(.blackout, drawNode())
+            losePowerEverywhere()
+        }
         guard makesFaults, !plan.faults.isEmpty, random.oneIn(plan.faultOneIn) else { return }
         make(plan.faults[Int.random(in: 0..<plan.faults.count, using: &random)])
     }
@@ -123,6 +127,7 @@ final class FaultMaker {
         switch fault {
         case .cut, .oneWayCut, .isolation, .split, .flapping, .reconnect: cut(fault, node)
         case .loss, .duplication, .delay, .stragglers: changeWeather(fault)
+        case .blackout where plan.hasDurableIntents: ambushes.planBlackout()
         case .loopStall, .processStall: stall(node, isOfProcess: fault == .processStall)
         case .pause, .longPause, .crash, .crashInPass, .powerLoss, .powerLossInPass, .blackout,
             .stop,

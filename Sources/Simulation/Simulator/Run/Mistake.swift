@@ -104,6 +104,8 @@ enum Mistake: Sendable {
         static let moves = Needs(rawValue: 1 << 36)
         /// Nothing but a `LogScriptDrill`.
         static let logScript = Needs(rawValue: 1 << 37)
+        /// Writes that are replicated long before they are synced.
+        static let lateSyncs = Needs(rawValue: 1 << 38)
         /// Transactions on strict keys under faults.
         static let atomicity = Needs(rawValue: 1 << 50)
         static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
@@ -132,7 +134,7 @@ enum Mistake: Sendable {
             .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
             .reordersGroups:
             [.transfers]
-        case .readsYoungValues: [.transfers, .bank]
+        case .readsYoungValues: [.strings]
         case .cutsDuringCommits: [.transfers, .pairs]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]
         case .expiresWithoutLogging: [.locks]
@@ -148,8 +150,10 @@ enum Mistake: Sendable {
         guard let bug = ofShards else { return [] }
         return switch bug {
         case .locksOneArbiter: [.races, .moves]
+        // A second replica would refuse the read for its intent.
+        case .readsPassTransactions: [.races, .spareNodes, .oneReplica]
         case .sharesExclusiveLocks, .locksBesideOverwrites, .overwritesLockedKeys,
-            .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
+            .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
             .waitsAtFormerHome, .readsYoungValues, .reordersGroups:
@@ -187,9 +191,9 @@ enum Mistake: Sendable {
         case .trustsTreesOfDamage: [.focus, .smallCache]
         case .continuesLife, .ignoresSeenStamps: .focus
         case .servesUnconfirmed: [.focus, .fallbacks, .longRun, .missedFlushes]
-        case .mergeDropsConcurrentAdds, .appliesPatchesOutOfOrder, .keepsRemovedCells,
-            .retiresActorsEarly:
+        case .mergeDropsConcurrentAdds, .appliesPatchesOutOfOrder, .keepsRemovedCells:
             [.collections, .quorums]
+        case .retiresActorsEarly: [.focus, .collections, .quorums, .lateSyncs, .longRun]
         case .removalBeatsUnseenAdd: [.collections, .fallbacks]
         case .purgesLiveCollections: [.collections, .purges]
         case .believesNewcomers, .verifiesWithOne, .movesNoTombstones: .noSeeds
@@ -231,7 +235,7 @@ enum Mistake: Sendable {
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
         case .acknowledgesUnsynced, .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly,
-            .commitsWithoutDecision:
+            .commitsWithoutDecision, .retiresActorsEarly:
             [.blackout]
         case .countsRestoredReplica: [.diskPutBack, .isolation, .crash]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry:
@@ -270,6 +274,7 @@ extension Cluster.Options {
         if needs.contains(.oneNode) { (nodes, n) = (1, max(2, n)) }
         comparesTrees = !needs.contains(.noTrees)
         if needs.contains(.durability) { acknowledgesDurable = true }
+        if needs.contains(.lateSyncs) { acknowledgesDurable = false }
         if needs.contains(.fullContexts) { contextActorsMax = 5 }
         if needs.contains(.purges) { purgeRestMs = 300 }
         if needs.contains(.finerTrees) { bounds.refinesTrees = true }

@@ -65,7 +65,12 @@ extension Plan {
             ?? (needs.contains(.jobs) ? [.jobs] : Array(pool.shuffled(using: &random).prefix(2)))
         workloads?.features = features
         workloads?.hasFastJobs = needs.contains(.fastJobs)
-        if needs.contains(.races) { drawRaces(&random) } else { drawFailures(mistake, &random) }
+        if needs.contains(.races) {
+            drawRaces(mayCrash: !needs.contains(.oneReplica), &random)
+        } else {
+            drawFailures(mistake, &random)
+        }
+        options.provide(needs)
         if needs.contains(.logScript) {
             (hasLogScript, healthySteps, steps, workloads) = (true, 0, 0, nil)
         }
@@ -74,12 +79,12 @@ extension Plan {
     }
 
     /// Partitions move, nodes crash one at a time, or nothing happens.
-    private mutating func drawRaces(_ random: inout SeededRandom) {
+    private mutating func drawRaces(mayCrash: Bool, _ random: inout SeededRandom) {
         (healthySteps, steps, faults) = (400, 0, [])
         workloads?.modes = [.ordered]
         workloads?.isRoomy = true
         wishes?.removeAll { $0 == .lose }
-        guard !movesPartitions, random.oneIn(2) else { return }
+        guard mayCrash, !movesPartitions, random.oneIn(2) else { return }
         (healthySteps, crashSteps) = (20, 700)
         (options.nodes, options.n) = random.oneIn(5) ? (1, 1) : (max(options.nodes, 3), 3)
     }

@@ -214,8 +214,7 @@ struct Plan {
         if random.oneIn(12) { options.bounds.tokenExceptions = draw([0, 3], &random) }
     }
 
-    /// What passes of the loops may do, and later faults. Drawn apart: what other seeds do stays
-    /// as it was.
+    /// Bounds on passes, trees and collections, and rare faults, from a generator of their own.
     private mutating func drawApart(_ seed: UInt64) {
         var apart = SeededRandom(seed: ~seed)
         if apart.oneIn(6) {
@@ -265,6 +264,12 @@ struct Plan {
         min(options.inFlightMax, options.parkedMax) <= Self.boundTight
             || options.bounds.writeBytes != nil || options.bounds.parkedBytes != nil
             || options.mailboxMax < 1000
+    }
+
+    /// Whether there are transactions with intents, which a power loss must not tear.
+    var hasDurableIntents: Bool {
+        workloads?.modes.contains(.ordered) == true && options.acknowledgesDurable
+            && options.featureLevel >= .intents
     }
 
     /// For people, in the order in which it matters.

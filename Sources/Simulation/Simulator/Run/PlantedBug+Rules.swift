@@ -89,9 +89,10 @@ extension PlantedBug {
         case .trustsOldPlacement: [.monotonicReads, .purgedStaysGone]
         case .watermarkFollowsClock: [.watermarksCover, .purgedStaysGone]
         case .expiresUnseenIncrements: [.oldDeadlinesEnd]
-        case .keepsRemovedCells: [.replicasEqual]
-        case .appliesPatchesOutOfOrder, .retiresActorsEarly, .mergeDropsConcurrentAdds,
-            .removalBeatsUnseenAdd,
+        // The pages no longer match their outline.
+        case .keepsRemovedCells: [.wellFormedProtocol]
+        case .retiresActorsEarly: [.nothingLost]
+        case .appliesPatchesOutOfOrder, .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd,
             .purgesLiveCollections:
             [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge]
         // A request in flight brings the value back, or shows it.

@@ -8,7 +8,7 @@ public struct PlantedBug: Sendable {
     public let name: String
     /// What goes wrong, in one line.
     public let summary: String
-    /// Seeds in which it must be found. About ten times what was needed when this was written.
+    /// Seeds in which it must be found. About ten times what a search usually needs.
     public let seedsMax: Int
     /// The checkers that may find it, by name. A finding of any other checker does not count.
     public let checkers: [String]

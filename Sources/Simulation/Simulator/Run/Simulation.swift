@@ -90,7 +90,7 @@ final class Simulation {
             GivenUpChecker(), ClockChecker(),
             MemoryChecker(), StandInChecker(), StampChecker(), ScanChecker(), RepairChecker(),
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
-            MoveChecker(), WatermarkChecker(), RenewalChecker(),
+            MoveChecker(), WatermarkChecker(), RenewalChecker(), RetirementChecker(),
         ]
         checkers =
             plan.hasOnlySessions
@@ -474,9 +474,13 @@ final class Simulation {
 
     /// All tombstones go, now that nobody is away. Returns whether that is so.
     private func purges() -> Bool {
-        guard cluster.options.comparesTrees, cluster.options.purgeRestMs < Self.purgingMsMax,
-            !scene.mayPrune
-        else { return false }
+        guard cluster.options.comparesTrees, cluster.options.purgeRestMs < Self.purgingMsMax else {
+            return false
+        }
+        guard !scene.mayPrune else {
+            scene.shares.noteExcuse(.contextPruned, .tombstonesGo, count: 1)
+            return false
+        }
         // A restored single node purges nothing until an operator confirms that it is alone.
         guard !isUnverifiedAlone else { return false }
         // A purge waits until the clock has passed the timestamps, which a flush moves ahead.
@@ -544,13 +548,15 @@ final class Simulation {
                         }
                     }
                 }
-                if !scene.mayPrune {
-                    observe(.compared)
-                    scene.fail(
-                        .replicasCompare,
-                        "\(left.count) still differ: \(left.prefix(4).joined(separator: "; "))")
+                guard !scene.mayPrune else {
+                    scene.shares.noteExcuse(.contextPruned, .replicasCompare, count: left.count)
+                    return true
                 }
-                return !scene.mayPrune ? false : true
+                observe(.compared)
+                scene.fail(
+                    .replicasCompare,
+                    "\(left.count) still differ: \(left.prefix(4).joined(separator: "; "))")
+                return false
             }
             cluster.wait(ms: 50)
             waitedMs += 50

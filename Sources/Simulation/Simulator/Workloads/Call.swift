@@ -22,6 +22,9 @@ final class Call {
     let startNs: UInt64
     /// Nil while it is in flight, and if its connection broke.
     var end: (ns: UInt64, reply: Reply)?
+    /// Its start and end among those of its group's calls. Times would leave a call that follows a
+    /// reply at once unordered.
+    var ticks: (start: UInt64, end: UInt64) = (0, 0)
     /// Whether all nodes knew from its start to its end that too few had disk space.
     var lackedSpace = false
 

@@ -34,7 +34,7 @@ enum Feature: String, CaseIterable {
                 "MSETNX A # B #", "RENAME A B",
                 "once MSETNX A # B #", "once RENAME A B", "watch GET X; SET X #",
                 "watch GET X; INFO; SET X #",
-                "script SET A #; LPOP A",
+                "script SET A #; LPOP A", "multi GET X; MGET X Y; GET X",
             ]
         case .bank:
             [

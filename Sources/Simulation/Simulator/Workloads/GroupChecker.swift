@@ -73,24 +73,37 @@ struct GroupChecker {
         return nil
     }
 
-    /// Whoever reads all accounts at once finds their sum unchanged.
+    /// Whoever reads all accounts at once finds their sum unchanged, and so it is in the end.
     private mutating func checkSums(_ group: KeyGroup) {
-        let bulkNs = firstBulkWriteNs(in: group)
         for call in group.calls where call.isAcknowledged && RedisModel.onlyReads(call) {
-            guard let end = call.end, case .array = end.reply else { continue }
-            cases.add(Rule.transactionsAtomic.rawValue)
-            guard end.reply.strings.compactMap({ Int($0) }).reduce(0, +) != 0 else { continue }
-            if group.mode == .available {
-                excuse(.transactionsAtomic, .availableMode)
-            } else if end.ns >= bulkNs || isBulk(call, in: group) {
-                excuse(.transactionsAtomic, .bulk)
-            } else if let reason = loss(of: group.calls[0], in: group)
-                ?? tearing(at: call, in: group)
-            {
-                excuse(.transactionsAtomic, reason)
-            } else {
-                scene.fail(.transactionsAtomic, "\(call.text) shows a part of a transaction")
-            }
+            guard let reply = call.end?.reply, case .array = reply else { continue }
+            checkSum(of: reply.strings, call.text, at: call, in: group)
+        }
+        // Intents that a power loss has taken leave no `Damage`, which would excuse the result.
+        let mayHaveLostIntents =
+            !scene.cluster.options.acknowledgesDurable && scene.health.isolatedUntilNs < .max
+        guard let last = group.calls.last else { return }
+        checkSum(
+            of: Array(group.contents.joined()), "the end state \(group.contents) of \(group.keys)",
+            at: last, in: group, otherwise: mayHaveLostIntents ? .copiesLost : nil)
+    }
+
+    private mutating func checkSum(
+        of values: [String], _ source: @autoclosure () -> String, at call: Call, in group: KeyGroup,
+        otherwise lastReason: Excuse? = nil
+    ) {
+        cases.add(Rule.transactionsAtomic.rawValue)
+        guard values.compactMap({ Int($0) }).reduce(0, +) != 0 else { return }
+        if group.mode == .available {
+            excuse(.transactionsAtomic, .availableMode)
+        } else if call.end?.ns ?? 0 >= firstBulkWriteNs(in: group) || isBulk(call, in: group) {
+            excuse(.transactionsAtomic, .bulk)
+        } else if let reason = loss(of: group.calls[0], in: group) ?? tearing(at: call, in: group)
+            ?? lastReason
+        {
+            excuse(.transactionsAtomic, reason)
+        } else {
+            scene.fail(.transactionsAtomic, "\(source()) shows a part of a transaction")
         }
     }
 
@@ -119,13 +132,15 @@ struct GroupChecker {
         }
         var operations = calls.map { call in
             let end = isJudged(call) ? call.end : nil
-            return Linearizability<RedisModel>.Operation(startNs: call.startNs, endNs: end?.ns) {
+            return Linearizability<RedisModel>.Operation(
+                startNs: call.ticks.start, endNs: end == nil ? nil : call.ticks.end
+            ) {
                 var model = $0
                 return model.run(call, reply: end?.reply) ? model : nil
             }
         }
         for call in calls where call.end == nil && call.commands[0][0] == "BLPOP" {
-            operations.append(.init(startNs: call.startNs, endNs: nil) { $0.reinserting() })
+            operations.append(.init(startNs: call.ticks.start, endNs: nil) { $0.reinserting() })
         }
         let count = calls.count(where: isJudged)
         excuse(

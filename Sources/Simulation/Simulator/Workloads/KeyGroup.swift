@@ -24,6 +24,7 @@ final class KeyGroup {
     var hasExpiredEvent = false
     /// The keys whose eviction a subscriber was told of.
     var evictedKeys: [String] = []
+    private var ticks: UInt64 = 0
 
     init(_ feature: Feature, _ mode: ConsistencyMode, number: Int, createdNs: UInt64) {
         (self.feature, self.mode, self.createdNs) = (feature, mode, createdNs)
@@ -42,6 +43,12 @@ final class KeyGroup {
     static func prefix(of mode: ConsistencyMode) -> String { "~" + mode.rawValue.prefix(1) }
 
     var objectKeys: [ObjectKey] { keys.map { ObjectKey(Array($0.utf8), in: Self.database) } }
+
+    /// See `Call.ticks`.
+    func tick() -> UInt64 {
+        ticks += 1
+        return ticks
+    }
 
     /// Whether clients should move on to another group.
     var isFull: Bool {

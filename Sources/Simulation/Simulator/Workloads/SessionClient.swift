@@ -13,6 +13,8 @@ final class SessionClient {
 
     var isBusy: Bool { connection.map { !$0.isBroken && $0.openCount > 0 } ?? false }
 
+    var isReady: Bool { connection.map { !$0.isBroken && $0.openCount == 0 } ?? false }
+
     /// Also in the middle of a call.
     func disconnect() { connection.take()?.close() }
 
@@ -20,13 +22,19 @@ final class SessionClient {
     func connect(_ random: inout SeededRandom) -> Bool {
         guard connection?.isBroken ?? true else { return !isBusy }
         guard let node = cluster.members.randomElement(using: &random) else { return false }
+        connect(to: node.index, loop: Int.random(in: 0..<6, using: &random))
+        return false
+    }
+
+    /// Replaces its connection, and calls `ready` if the new one works.
+    func connect(to node: Int, loop: Int, ready: @escaping () -> Void = {}) {
+        disconnect()
         var wanted = ConsistencyOverride()
         (wanted.quorums.r, wanted.quorums.w) = (.quorum, .quorum)
-        connection = cluster.connect(
-            to: node.index, loop: Int.random(in: 0..<6, using: &random), wanted, isObserved: false)
-        send([["SELECT", "\(KeyGroup.database)"]]) { [unowned self] in if $0 != .ok { disconnect() }
+        connection = cluster.connect(to: node, loop: loop, wanted, isObserved: false)
+        send([["SELECT", "\(KeyGroup.database)"]]) { [unowned self] in
+            if $0 == .ok { ready() } else { disconnect() }
         }
-        return false
     }
 
     func subscribe(to channel: String, _ receive: @escaping (String) -> Void) {
@@ -37,8 +45,10 @@ final class SessionClient {
 
     func make(_ call: Call, in group: KeyGroup, then next: @escaping () -> Void = {}) {
         group.calls.append(call)
+        call.ticks.start = group.tick()
         let end = { [unowned self] (reply: Reply) in
             call.end = (cluster.timeNs, reply)
+            call.ticks.end = group.tick()
             call.lackedSpace = lacksSpace(sinceNs: call.startNs)
             next()
         }
@@ -67,6 +77,7 @@ final class SessionClient {
     /// Sends several calls at once. All end with the last reply.
     func pipeline(_ calls: [Call], in group: KeyGroup) {
         group.calls += calls
+        for call in calls { call.ticks.start = group.tick() }
         let parts = calls.map { call in
             call.form == .multi
                 ? [["MULTI"]] + call.commands + [["EXEC"]]
@@ -78,6 +89,7 @@ final class SessionClient {
             for (call, part) in zip(calls, parts) {
                 count += part.count
                 call.end = connection.map { (cluster.timeNs, $0.answered[count - 1].reply) }
+                call.ticks.end = group.tick()
             }
         }
     }

@@ -39,6 +39,7 @@ final class SessionWorkloads {
     private let plan: SessionPlan
     private var random: SeededRandom
     private let clients: [SessionClient]
+    private let readers: CommitReaders
     private let routines: [(feature: Feature, routine: any Routine)]
     /// Nil in runs that hold calls to time limits, and in half of the others.
     let backups: ClusterBackups?
@@ -51,6 +52,7 @@ final class SessionWorkloads {
         (self.scene, self.plan, random) = (scene, plan, SeededRandom(seed: seed))
         backups = plan.isRoomy || seed % 2 == 0 ? nil : ClusterBackups(scene.cluster, seed: ~seed)
         clients = (0..<plan.clients).map { _ in SessionClient(scene) }
+        readers = CommitReaders(scene)
         let all: [(feature: Feature, routine: any Routine)] = [
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
             (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
@@ -98,6 +100,7 @@ final class SessionWorkloads {
             routine.step(nowNs: cluster.timeNs, &random) { addGroup(feature, &$0) }
         }
         backups?.step()
+        readers.step(groups)
         if plan.changesModes, !mayDisconnect, random.oneIn(40) { changeMode(&random) }
         for client in clients {
             if client.isBusy ? mayDisconnect && random.oneIn(150) : random.oneIn(12) {
@@ -179,7 +182,8 @@ final class SessionWorkloads {
     func finish() {
         let isIdle = wait {
             for (_, routine) in routines { routine.finish(&random) }
-            return !clients.contains(where: \.isBusy) && !routines.contains(where: \.routine.isBusy)
+            return !clients.contains(where: \.isBusy) && !readers.isBusy
+                && !routines.contains(where: \.routine.isBusy)
         }
         guard isIdle else {
             return scene.fail(.everybodyAnswered, "a session's call has not ended")

@@ -1,5 +1,5 @@
-internal import MartletCommands
-internal import MartletEssentials
+public import MartletCommands
+public import MartletEssentials
 internal import MartletPlacement
 public import MartletRecords
 
@@ -15,8 +15,8 @@ public struct IntentRecord: Sendable {
     public static let keysEnd = Array("txn.".utf8)
 
     let name: [UInt8]
-    let id: TransactionID
-    private(set) var writes: [TransactionDecision.Write] = []
+    public let id: TransactionID
+    public private(set) var writes: [TransactionDecision.Write] = []
 
     /// Nil if it is malformed.
     public init?(_ record: Record) {
