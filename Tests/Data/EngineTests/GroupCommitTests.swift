@@ -76,6 +76,24 @@ import Testing
         #expect(try test.ask("GET k") == .bulk("16"))
     }
 
+    @Test func `a script locks each undeclared key once, however long that takes`() throws {
+        let test = try SessionCluster()
+        let calls = (0..<1000).map { "INCR k\($0)" }.joined(separator: ", ")
+        #expect(try test.ask("[\(calls)]") == .array(Array(repeating: .integer(1), count: 1000)))
+        #expect(try test.plane(1).counters.branches == 1000)
+    }
+
+    @Test func `a block of 1,025 keys does not deadlock with a script`() throws {
+        let test = try SessionCluster()
+        let script = try test.send("[INCR k999, SLEEP 200, INCR k0]", at: 2)
+        test.cluster.wait(ms: 20)
+        let block = (0...1024).map { "INCR k\($0)" }.joined(separator: "; ")
+        #expect(try !test.ask("MULTI; \(block); EXEC").isError)
+        #expect(try !test.replies(script)[0].isError)
+        #expect(try test.ask("MGET k0 k999 k1024").strings == ["2", "2", "1"])
+        #expect(try !test.cluster.hasLockTimeouts && test.statistics().fallbacks.isEmpty)
+    }
+
     @Test func `a transaction keeps its locks while it waits beyond its lease`() throws {
         let test = try SessionCluster()
         try test.send("[INCR z, SLEEP 4800]", at: 2)

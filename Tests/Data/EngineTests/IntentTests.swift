@@ -31,14 +31,65 @@ import Testing
             for node in all where !returning.contains(node) { test.cluster.start(node) }
             test.cluster.wait(ms: 2000)
             outcomes.insert(try test.ask("MGET a b").strings.joined(separator: " "))
-            for node in all {
-                #expect(
-                    test.cluster[node].disk.scan(
-                        .meta, from: IntentRecord.keysStart, to: IntentRecord.keysEnd, .unlimited
-                    ).records.isEmpty)
-            }
+            for node in all { #expect(test.cluster[node].disk.intents.isEmpty) }
         }
         #expect(outcomes == ["9 11", "6 14"])
+    }
+
+    @Test func `a crash of all nodes keeps all of a commit above 16 MiB`() throws {
+        let test = try SessionCluster(nodes: 5)
+        let keys = [test.keys { $0.contains(1) }[0], test.keys { !$0.contains(1) }[0]]
+        try test.send("[SETRANGE \(keys[0]) 9000000 x, SETRANGE \(keys[1]) 9000000 x]")
+        let first = ObjectKey(Array(keys[0].utf8))
+        for _ in 0..<5000 where test.cluster[1].disk.records[first] == nil {
+            test.cluster.wait(ms: 1)
+        }
+        test.restartAll()
+        for key in keys { #expect(try test.ask("STRLEN \(key)") == .integer(9_000_001)) }
+    }
+
+    @Test func `a crash of all nodes during RENAME leaves a paged list under one name`() throws {
+        for step in 0..<12 {
+            let test = try SessionCluster(nodes: 5) { $0.bounds.inlineCells = 2 }
+            try test.ask("RPUSH a " + (0..<40).map(String.init).joined(separator: " "))
+            try test.send("RENAME a b")
+            test.cluster.wait(ms: UInt64(5 * step))
+            test.restartAll()
+            let lengths = try test.replies(test.send("LLEN a; LLEN b")).map(\.summary)
+            #expect(lengths.sorted() == ["0", "40"], "after \(5 * step) ms")
+        }
+    }
+
+    @Test func `a replica that returns after the decision is gone gets the write by repair`() throws
+    {
+        let test = try SessionCluster()
+        try test.ask("MSET a 10 b 10")
+        test.cluster.wait(ms: 100)
+        let call = try test.send("MULTI; DECRBY a 3; INCRBY b 3; EXEC")
+        for _ in 0..<1000
+        where try test.cluster[3].disk.intents.isEmpty
+            || test.plane(1).coordination.intentRounds.count > 0
+        {
+            test.cluster.wait(ms: 1)
+        }
+        test.cluster.crash(3, losesPower: false)
+        try #require(!test.cluster[3].disk.intents.isEmpty)
+        #expect(try test.replies(call).last == .array([.integer(7), .integer(13)]))
+        test.cluster.wait(ms: 3000)
+        test.cluster.start(3)
+        test.cluster.wait(ms: 3000)
+        #expect(test.cluster[3].disk.intents.isEmpty)
+        #expect(try test.ask("INCR a", at: 3) == .integer(8))
+        #expect(try test.ask("MGET a b", at: 3).strings == ["8", "13"])
+    }
+
+    @Test func `a commit without a majority for its decision is counted`() throws {
+        let test = try SessionCluster(nodes: 5)
+        let nodes = test.replicas("{a}")
+        for node in nodes.suffix(2) { test.cluster.crash(node, losesPower: false) }
+        test.cluster.wait(ms: 100)
+        #expect(try test.ask("CONSISTENCY R 1 W 1; MSET t{a} 1 u{a} 1", at: nodes[0]) == .ok)
+        #expect(try test.statistics(nodes[0]).fallbacks == [.noDecision: 1])
     }
 
     @Test(arguments: [Keyspace.Atomicity.strict, .available])

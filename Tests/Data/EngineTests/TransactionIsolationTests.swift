@@ -11,7 +11,7 @@ import Testing
 @testable import MartletSimulator
 
 @Suite struct TransactionIsolationTests {
-    @Test func `a multi-key read shows a state that existed`() throws {
+    @Test func `a multi-key read shows a state that existed, despite skew and pauses`() throws {
         let test = try SessionCluster(nodes: 5) { $0.shards = 2 }
         let (a, b) = (
             test.keys { $0.contains(1) && $0.contains(2) }[0],
@@ -19,9 +19,12 @@ import Testing
         )
         let (writer, reader) = (try test.send("MSET \(a) 0 \(b) 0", at: 2), try test.send("PING"))
         test.cluster.weather.messageMs = 20
+        (test.cluster[1].skewMs, test.cluster[2].skewMs) = (400, -400)
         var (writes, reads) = (2, 0)
-        for _ in 0..<20_000 {
+        for ms in 0..<20_000 {
             test.cluster.wait(ms: 1)
+            if ms % 1000 == 900 { test.cluster.pause(1) }
+            if ms % 1000 == 999 { test.cluster.resume(1) }
             if writer.openCount == 0 {
                 try test.send("SET \(writes % 2 == 0 ? a : b) \(writes / 2)", on: writer)
                 writes += 1

@@ -211,16 +211,31 @@ import Testing
     ])
     func `a large command runs key by key only where that loses no write`(
         head: String, count: Int, mode: ConsistencyMode, expected: String
-    ) throws {
-        let words = Self.words(head) + (0..<count).map { Array("\($0)".utf8) }
+    ) {
+        #expect(Self.plan(head, keyCount: count, mode, .collections) == expected)
+    }
+
+    @Test(arguments: [
+        (131_072, ConsistencyMode.ordered, "transaction"), (131_073, .ordered, "keyByKey"),
+        (131_073, .linearizable, "refused"),
+    ])
+    func `with intents a command is atomic up to 131,072 keys`(
+        count: Int, mode: ConsistencyMode, expected: String
+    ) {
+        #expect(Self.plan("del", keyCount: count, mode, .intents) == expected)
+    }
+
+    private static func plan(
+        _ head: String, keyCount: Int, _ mode: ConsistencyMode, _ level: FeatureLevel
+    ) -> String {
+        let words = Self.words(head) + (0..<keyCount).map { Array("\($0)".utf8) }
         guard case .plan(let command) = Invocation.interpret(arguments: words) else {
-            Issue.record("\(head) is no multi-key command")
-            return
+            return "no multi-key command"
         }
-        let plan = RequestPlanner(hasLinearizableKeys: mode == .linearizable, level: .collections) {
+        let plan = RequestPlanner(hasLinearizableKeys: mode == .linearizable, level: level) {
             _ in mode
         }
         .plan(command, ArgumentList(words), size: 0, in: .zero)
-        #expect((Mirror(reflecting: plan).children.first?.label ?? "\(plan)") == expected)
+        return Mirror(reflecting: plan).children.first?.label ?? "\(plan)"
     }
 }

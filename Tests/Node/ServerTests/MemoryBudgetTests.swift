@@ -11,7 +11,7 @@ private struct CappedNode {
     /// The cap also counts stacks and other pages that are never touched.
     private static let cap = 1536 << 20
 
-    private let server: TestServer
+    let server: TestServer
     let client: TestClient
 
     init() throws {
@@ -169,6 +169,22 @@ extension ProcessTests {
             try node.check(
                 "FUNCTION RESTORE", ["FUNCTION", "RESTORE"],
                 payload: FunctionPayload.encode(libraries), "ERR")
+        }
+
+        @Test func `concurrent scripts that need much memory take turns`() throws {
+            let node = try CappedNode()
+            try node.client.run("SET", "k", "[" + #"{"a":1},"#.times(125_000) + "0]")
+            let code = """
+                local items = cjson.decode(redis.call('GET', 'k'))
+                redis.call('INCR', KEYS[1])
+                return #items
+                """
+            let clients = try (0..<50).map { _ in try node.server.client() }
+            for (index, client) in clients.enumerated() {
+                try client.send(TestClient.encode(["EVAL", code, "1", "n\(index)"]))
+            }
+            for client in clients { #expect(try client.reply() == .integer(125_001)) }
+            try node.check(line: "GET n49", nil)
         }
 
         @Test func `scripts stay within the budget`() throws {

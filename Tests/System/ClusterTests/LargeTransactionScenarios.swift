@@ -18,11 +18,23 @@ extension ClusterScenarios.LargeTransactionScenarios {
             end
             return count
             """
+        // As django-cacheops invalidates.
+        let invalidate = """
+            local keys, count = redis.call('smembers', KEYS[1]), 0
+            for i = 1, #keys, 1000 do
+                count = count + redis.call('del', unpack(keys, i, math.min(i + 999, #keys)))
+            end
+            return count
+            """
         let replies = try client.pipeline([
             ["MSET"] + keys.flatMap { [$0, "v"] }, ["WATCH"] + keys.prefix(10_000), ["MULTI"],
             ["RPUSH", "jobs"] + keys.prefix(20_000), ["EXEC"], ["EVAL", drain, "1", "jobs"],
         ])
         #expect(replies.suffix(2) == [.array([.integer(20_000)]), .integer(20_000)])
+        let invalidated = try client.pipeline([
+            ["SADD", "queries"] + keys.suffix(50_000), ["EVAL", invalidate, "1", "queries"],
+        ])
+        #expect(invalidated == [.integer(50_000), .integer(50_000)])
         #expect(try cluster.nodes[0].metric("martlet_non_atomic_commands_total") == 0)
     }
 

@@ -68,6 +68,13 @@ struct SessionCluster {
         cluster.wait(ms: mode == .linearizable ? 10_000 : 500)
     }
 
+    /// Kills all nodes, starts them, and lets them recover.
+    func restartAll() {
+        for node in cluster.nodes { cluster.crash(node.index, losesPower: false) }
+        for node in cluster.nodes { cluster.start(node.index) }
+        cluster.wait(ms: 3000)
+    }
+
     func replicas(_ key: String) -> [Int] { cluster.replicas(of: ObjectKey(Array(key.utf8))) }
 
     func keys(_ prefix: String = "k", where matches: ([Int]) -> Bool) -> [String] {
