@@ -30,8 +30,6 @@ public final class ScriptEngine: ScriptInterpreter {
 
     public func sha(of body: [UInt8]) -> String { Self.sha1Hex(body) }
 
-    public var cachedScriptCount: Int { cache.count }
-
     /// The bytes that idle Lua states hold.
     public var idleFootprint: Int { pool.footprint }
 

@@ -12,9 +12,6 @@ struct Blocking: Sendable {
     private var lines = WaitLines()
     private var mail = FIFO<WaitEnvelope>()
 
-    /// Whether no client of this node waits here, and none of any node at this home.
-    var isEmpty: Bool { registrations.isEmpty && lines.isEmpty }
-
     mutating func apply(
         _ request: WaitRequest, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {

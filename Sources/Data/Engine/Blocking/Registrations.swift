@@ -31,8 +31,6 @@ struct Registrations: Sendable {
     private var timetable = Timetable<Name>()
     var isRoutingChanged = false
 
-    var isEmpty: Bool { entries.isEmpty }
-
     mutating func apply(
         _ request: WaitRequest, _ mail: inout FIFO<WaitEnvelope>, _ context: inout ShardContext
     ) {

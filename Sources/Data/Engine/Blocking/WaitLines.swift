@@ -31,8 +31,6 @@ struct WaitLines: Sendable {
     private var states: [ObjectKey: State] = [:]
     private var timetable = Timetable<ObjectKey>()
 
-    var isEmpty: Bool { states.isEmpty }
-
     mutating func receive(
         _ message: WaitMessage, from node: NodeNumber, link: LinkID?,
         _ mail: inout FIFO<WaitEnvelope>, _ store: inout ReplicaStore, _ context: inout ShardContext

@@ -37,9 +37,6 @@ extension DataPlane {
 
     public var parkedCount: Int { store.loads.count }
 
-    /// Whether a blocked client is registered here, by its own node or at its key's home.
-    package var hasWaiters: Bool { !blocking.isEmpty }
-
     /// Bytes of the writes in flight and of their waiters.
     public var writeBytes: Int { coordination.writeBytes }
 

@@ -19,10 +19,6 @@ struct TransactionExecution {
         case version(key: [UInt8])
     }
 
-    /// Bytes of replies that are gathered. What goes past them is answered by an error, though it
-    /// was done.
-    private static let repliesBytesMax = 48 << 20
-
     let commands: [QueuedTransaction.Command]
     /// How long each has taken, with those that were carried out beside it.
     private(set) var durationsNs: [UInt64]
@@ -122,11 +118,10 @@ struct TransactionExecution {
         var reply = reply
         let size = reply.memorySize
         // The coordinator of one slot has kept the same bound.
-        let isTooMuch = !script.isOneSlot && bytes - baseBytes + size > Self.repliesBytesMax
+        let isTooMuch =
+            !script.isOneSlot && bytes - baseBytes + size > TransactionStep.repliesBytesMax
         if isTooMuch, !replies.isEmpty, !reply.isError {
-            reply = .error(
-                "ERR", .done,
-                "done, but the replies of the transaction exceed \(Self.repliesBytesMax) bytes")
+            reply = TransactionStep.repliesTooLarge
         } else {
             bytes += size
         }

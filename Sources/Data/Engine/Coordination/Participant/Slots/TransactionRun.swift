@@ -27,12 +27,6 @@ struct TransactionRun: Sendable {
         case finished(Reply)
     }
 
-    /// The bound on the size of all replies, set by the peer frame size and the client's memory. A
-    /// command past it is carried out, but its reply is an error.
-    static let repliesBytesMax = 48 << 20
-    private static let repliesTooLarge = Reply.error(
-        "ERR", .done, "done, but the replies of the transaction exceed \(repliesBytesMax) bytes")
-
     /// A small share of a shard's bound, so that a large transaction leaves room for other
     /// commands.
     private static let inFlightMax = 4096
@@ -234,8 +228,8 @@ struct TransactionRun: Sendable {
 
     private mutating func keep(_ reply: Reply, _ index: Int) {
         let size = reply.memorySize
-        guard repliesBytes + size <= Self.repliesBytesMax else {
-            replies[index] = Self.repliesTooLarge
+        guard repliesBytes + size <= TransactionStep.repliesBytesMax else {
+            replies[index] = TransactionStep.repliesTooLarge
             return
         }
         repliesBytes += size
