@@ -12,7 +12,7 @@ import Testing
 @testable import MartletSimulator
 
 @Suite struct TransactionIsolationTests {
-    @Test func `a multi-key read shows a state that existed`() throws {
+    @Test func `a multi-key read shows a state that existed, despite skew and pauses`() throws {
         let test = try SessionCluster(nodes: 5) { $0.shards = 2 }
         let (a, b) = (
             test.keys { $0.contains(1) && $0.contains(2) }[0],
@@ -20,9 +20,12 @@ import Testing
         )
         let (writer, reader) = (try test.send("MSET \(a) 0 \(b) 0", at: 2), try test.send("PING"))
         test.cluster.weather.messageMs = 20
+        (test.cluster[1].skewMs, test.cluster[2].skewMs) = (400, -400)
         var (writes, reads) = (2, 0)
-        for _ in 0..<20_000 {
+        for ms in 0..<20_000 {
             test.cluster.wait(ms: 1)
+            if ms % 1000 == 900 { test.cluster.pause(1) }
+            if ms % 1000 == 999 { test.cluster.resume(1) }
             if writer.openCount == 0 {
                 try test.send("SET \(writes % 2 == 0 ? a : b) \(writes / 2)", on: writer)
                 writes += 1
@@ -99,6 +102,54 @@ import Testing
             #expect(seen.count > 100)
             #expect((Set(seen).count == seen.count) == (bug == nil))
         }
+    }
+
+    @Test(arguments: [ConsistencyMode.ordered, .linearizable], [false, true])
+    func `WATCH notices the expiry of fields, and not their removal`(
+        mode: ConsistencyMode, expiresFirst: Bool
+    ) throws {
+        let test = try SessionCluster { ($0.bounds.inlineCells, $0.comparesTrees) = (1, true) }
+        test.setKeyspace("k", mode: mode)
+        let watcher = try test.send("HSET k a 1 b 1 c 1 d 1 e 1; HPEXPIRE k 300 FIELDS 3 a b c")
+        try test.replies(watcher)
+        if expiresFirst { test.cluster.wait(ms: 400) }
+        try test.ask("WATCH k", on: watcher)
+        test.cluster.wait(ms: 400)
+        #expect(try test.ask("HLEN k", at: 2) == .integer(2))
+        test.cluster.wait(ms: 400)
+        #expect(test.cluster.held(ObjectKey(Array("k".utf8)), by: 1)?.cellCount == 2)
+        #expect(
+            try (test.ask("MULTI; SET x 1; EXEC", on: watcher) == .array([.ok])) == expiresFirst)
+    }
+
+    @Test func `WATCH notices neither the sweep nor the purge of absent keys`() throws {
+        let test = try SessionCluster { ($0.purgeRestMs, $0.comparesTrees) = (500, true) }
+        let cluster = test.cluster
+        try test.ask("SET a v PX 50; SADD b v; PEXPIRE b 50; INCR c; PEXPIRE c 50; SET d v; DEL d")
+        cluster.wait(ms: 100)
+        let watchers = try (1...2).map { try test.send("WATCH a b c d", at: $0) }
+        for watcher in watchers { try test.replies(watcher) }
+        for node in 1...3 { cluster.sweep(node) }
+        cluster.wait(ms: 20)
+        #expect(try test.ask("MULTI; SET x 1; EXEC", on: watchers[0]) == .array([.ok]))
+        for _ in 0..<300 where cluster.nodes.contains(where: { $0.disk.keys.count > 1 }) {
+            cluster.wait(ms: 100)
+        }
+        #expect(cluster.nodes.allSatisfy { $0.disk.keys.count == 1 })
+        #expect(try test.ask("MULTI; SET x 2; EXEC", on: watchers[1]) == .array([.ok]))
+    }
+
+    @Test func `WATCH does not notice the repair of a replica`() throws {
+        let test = try SessionCluster { $0.bounds.inlineCells = 1 }
+        try test.ask("SADD s a b c; SET k old")
+        test.cluster.crash(3, losesPower: false)
+        test.cluster.wait(ms: 100)
+        let watcher = try test.send("SADD s d; SET k new; WATCH s k")
+        try test.replies(watcher)
+        test.cluster.start(3)
+        test.cluster.wait(ms: 2000)
+        #expect(try test.ask("SCARD s", at: 3) == .integer(4))
+        #expect(try test.ask("MULTI; SET x 1; EXEC", on: watcher) == .array([.ok]))
     }
 
     @Test func `a client's short timeout does not weaken the locks of others`() throws {
