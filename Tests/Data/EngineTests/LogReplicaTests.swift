@@ -43,6 +43,7 @@ import Testing
     @Test mutating func `a replica skips entries that have left the log without it`() {
         log.replica.drop(through: 7, &log.context)
         #expect(log.replica.applied == 7 && log.replica.bytes == 0)
+        #expect(log.context.logSkips == [NodeNumber(rawValue: 1): 1])
         log.append(30)
         #expect(log.replica.last == 8)
     }

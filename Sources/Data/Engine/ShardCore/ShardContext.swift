@@ -35,7 +35,8 @@ struct ShardContext: Sendable {
     /// A hash in which a read has met many expired fields. The next tick removes them.
     var hashToSweep: ObjectKey?
     /// See `CutState`.
-    var preparedWrites: UInt64 = 0
+    var preparedWrites: [NodeNumber: Int] = [:]
+    var logSkips: [NodeNumber: Int] = [:]
     private var timeouts = PeerTimeouts()
 
     init(_ settings: ShardSettings, _ routing: Routing) {

@@ -16,32 +16,32 @@ public final class BackupCut {
     }
 
     private unowned let desk: ClientDesk
-    private let members: [NodeNumber]
     private let startedNs: UInt64
     private let done: (Outcome) -> Void
     private var request: CutRequest
     private var awaitedCount = 0
     private var failure: String?
 
-    private init(
-        _ cut: UInt64, _ members: [NodeNumber], _ desk: ClientDesk,
-        _ done: @escaping (Outcome) -> Void
-    ) {
-        (self.members, self.done, startedNs) = (members, done, desk.loop.now.monotonicNs)
+    private init(_ request: CutRequest, _ desk: ClientDesk, _ done: @escaping (Outcome) -> Void) {
+        (self.request, self.done, startedNs) = (request, done, desk.loop.now.monotonicNs)
         self.desk = desk
-        let topology = desk.host.topology
-        request = CutRequest(
-            step: .holdCommands, cut: cut, epoch: topology.epoch,
-            hasAllMembers: members.count == topology.activeMembers.count)
     }
 
     /// - Parameter cut: is not used for any other attempt.
+    /// - Parameter pausesOthers: whether the other reachable members hold their writes too. Their
+    ///   transactions would otherwise fail the attempt, but so does one that does not respond.
     public static func make(
-        _ cut: UInt64, of members: [NodeNumber], from desk: ClientDesk,
+        _ cut: UInt64, of members: [NodeNumber], pausesOthers: Bool, from desk: ClientDesk,
         done: @escaping (Outcome) -> Void
     ) {
-        if let reason = refusal(of: members, desk.host.topology) { return done(.refused(reason)) }
-        BackupCut(cut, members, desk, done).send()
+        let topology = desk.host.topology
+        if let reason = refusal(of: members, topology) { return done(.refused(reason)) }
+        let paused = topology.activeMembers.map(\.number).filter {
+            members.contains($0) || pausesOthers && desk.host.canReach($0)
+        }
+        let request = CutRequest(
+            step: .holdCommands, cut: cut, epoch: topology.epoch, members: members, paused: paused)
+        BackupCut(request, desk, done).send()
     }
 
     /// A majority of each key's replicas has every write that a majority has acknowledged.
@@ -70,8 +70,9 @@ public final class BackupCut {
 
     private func send() {
         let request = request
-        awaitedCount = members.count
-        for node in members {
+        let nodes = request.step == .pin ? request.members : request.paused
+        awaitedCount = nodes.count
+        for node in nodes {
             if node == desk.host.number {
                 request.serve(on: desk) { self.note($0, from: node, to: request.step) }
             } else {

@@ -16,8 +16,8 @@ struct CutRequest: Sendable {
         case release
     }
 
-    // On the wire: this word; and the step (1), the cut and the epoch (8 each, little-endian).
-    // The step's top bit is `hasAllMembers`.
+    // On the wire: this word; the step (1), the cut and the epoch (8 each); `members`; and `paused`
+    // (2 for each node). All little-endian.
     private static let word = Array("martlet.cut".utf8)
     /// So that the coordinator hears of the obstacle before the lease ends.
     private static let waitNsMax: UInt64 = 400_000_000
@@ -25,13 +25,19 @@ struct CutRequest: Sendable {
     var step: Step
     let cut: UInt64
     let epoch: UInt64
-    let hasAllMembers: Bool
+    /// The nodes that pin their files.
+    let members: [NodeNumber]
+    /// The nodes that hold their writes, which include `members`.
+    let paused: [NodeNumber]
 
     var words: [[UInt8]] {
-        var bytes: [UInt8] = [step.rawValue | (hasAllMembers ? 0x80 : 0)]
+        var bytes = [step.rawValue]
         bytes.appendLittleEndian(cut)
         bytes.appendLittleEndian(epoch)
-        return [Self.word, bytes]
+        let lists = [members, paused].map { nodes in
+            nodes.reduce(into: [UInt8]()) { $0.appendLittleEndian($1.rawValue) }
+        }
+        return [Self.word, bytes] + lists
     }
 
     func serve(on desk: ClientDesk, done: @escaping (Reply) -> Void) {
@@ -59,12 +65,20 @@ struct CutRequest: Sendable {
 extension CutRequest {
     /// Nil for any other request of a peer.
     init?(words: [[UInt8]]) {
-        guard words.count == 2, words[0] == Self.word else { return nil }
+        guard words.count == 4, words[0] == Self.word else { return nil }
         var reader = ByteReader(words[1])
-        guard let first = try? reader.readByte(), let step = Step(rawValue: first & 0x7F),
+        guard let step = try? Step(rawValue: reader.readByte()),
             let cut = try? reader.readLittleEndian(UInt64.self),
             let epoch = try? reader.readLittleEndian(UInt64.self)
         else { return nil }
-        self.init(step: step, cut: cut, epoch: epoch, hasAllMembers: first & 0x80 != 0)
+        self.init(
+            step: step, cut: cut, epoch: epoch, members: Self.nodes(in: words[2]),
+            paused: Self.nodes(in: words[3]))
+    }
+
+    private static func nodes(in bytes: [UInt8]) -> [NodeNumber] {
+        stride(from: 1, to: bytes.count, by: 2).map {
+            NodeNumber(rawValue: UInt16(bytes[$0]) << 8 | UInt16(bytes[$0 - 1]))
+        }
     }
 }

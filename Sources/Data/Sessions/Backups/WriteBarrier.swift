@@ -19,8 +19,10 @@ final class WriteBarrier {
     private var cut: UInt64?
     /// A late request must not close the barrier again.
     private var lastCut: UInt64?
-    /// The shard when it was first found without an obstacle.
-    private var settled: CutState?
+    /// The shard when the barrier closed.
+    private var initial = CutState()
+    /// The shard's last batch when it was first found without an obstacle.
+    private var settledBatch: UInt64?
     /// At most one for each driver, and one for each turn of a blocked client.
     private var held: [() -> Void] = []
     private(set) var holdsCommits = false
@@ -53,27 +55,37 @@ final class WriteBarrier {
             return desk.scheduler.isCommitting ? .waiting("a transaction is committing") : .done
         case .pin:
             let state = desk.host.cutState
-            if settled == nil, let obstacle = state.obstacle { return .waiting(obstacle) }
-            settled = settled ?? state
-            return state.writtenBatch < settled?.lastBatch ?? 0
-                ? .waiting("the disk is behind") : .done
-        case .release:
-            // A member that takes no part may be running all the same. Without one, a prepared
-            // write can only be a log's late copy of a transaction that its leader has applied.
-            return request.hasAllMembers && settled != nil
-                || settled?.preparedWrites == desk.host.cutState.preparedWrites
-                ? .done : .failed("a transaction was prepared during the pause")
+            if settledBatch == nil, let obstacle = state.obstacle { return .waiting(obstacle) }
+            settledBatch = settledBatch ?? state.lastBatch
+            return state.writtenBatch < settledBatch ?? 0 ? .waiting("the disk is behind") : .done
+        case .release: return check(request).map(Progress.failed) ?? .done
         }
     }
 
+    /// Why a member that is running outside the cut may have spoiled it.
+    ///
+    /// A paused node's prepared writes prove nothing. They are late copies of finished
+    /// transactions, or belong to new ones, since that node may be released before this one.
+    private func check(_ request: CutRequest) -> String? {
+        let state = desk.host.cutState
+        func hasChanged(_ counts: (CutState) -> [NodeNumber: Int], except: [NodeNumber]) -> Bool {
+            counts(state).contains { !except.contains($0) && counts(initial)[$0] != $1 }
+        }
+        if hasChanged(\.preparedWrites, except: request.paused) {
+            return "a member that was not paused has prepared a transaction"
+        }
+        return hasChanged(\.logSkips, except: request.members)
+            ? "it has missed log entries of a member that takes no part" : nil
+    }
+
     private func close(_ id: UInt64) {
-        cut = id
+        (cut, initial) = (id, desk.host.cutState)
         desk.pause.holdsForBackup = true
         desk.loop.after(ms: Self.leaseMs) { [weak self] in if self?.cut == id { self?.open() } }
     }
 
     private func open() {
-        (lastCut, cut, settled, holdsCommits) = (cut, nil, nil, false)
+        (lastCut, cut, settledBatch, holdsCommits) = (cut, nil, nil, false)
         for work in exchange(&held, with: []) { work() }
         desk.pause.holdsForBackup = false
     }

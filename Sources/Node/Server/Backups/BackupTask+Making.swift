@@ -41,7 +41,10 @@ extension BackupTask {
             try pause(ns: attempt == 0 ? 0 : min(60_000_000 << UInt64(attempt), 3_000_000_000))
             // It has to be exact as a JSON number.
             let (id, latch) = (random.next() >> 12 + 1, Latch<BackupCut.Outcome>())
-            services.onDesk(0) { BackupCut.make(id, of: numbers, from: $0, done: latch.open) }
+            services.onDesk(0) {
+                BackupCut.make(
+                    id, of: numbers, pausesOthers: attempt % 2 == 0, from: $0, done: latch.open)
+            }
             switch latch.wait(timeoutMs: Self.cutTimeoutMs)
                 ?? .failed("the event loop does not respond")
             {

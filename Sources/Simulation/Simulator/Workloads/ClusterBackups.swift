@@ -64,7 +64,8 @@ final class ClusterBackups {
             $0 == host.number || host.canReach($0) && !random.oneIn(12)
         }
         host.post { [weak self, unowned host] in
-            BackupCut.make(cut, of: members, from: host.desk) { outcome in
+            BackupCut.make(cut, of: members, pausesOthers: cut % 2 == 0, from: host.desk) {
+                outcome in
                 let disks = self?.cluster.pinnedDisks.removeValue(forKey: cut) ?? [:]
                 guard let self, case .made = outcome else { return }
                 self.dueNs = 0

@@ -125,7 +125,7 @@ struct Intents: Sendable {
             open.append(
                 (id, stored.insert(Stored(name: name, epoch: context.routing.epoch, id: id))))
         }
-        context.preparedWrites += 1
+        context.preparedWrites[id.driver, default: 0] += 1
         let home = open[open.count - 1].home
         _ = stored.update(home) { IntentRecord.append(key, record, to: &$0.value) }
         insert(Intent(id: id, record: record, home: home), on: key)

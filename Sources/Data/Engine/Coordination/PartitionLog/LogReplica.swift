@@ -90,7 +90,7 @@ struct LogReplica: Sendable {
 
     mutating func append(_ entry: LogEntry, sinceNs: UInt64, _ context: inout ShardContext) {
         slots.append(Slot(entry: entry, sinceNs: sinceNs))
-        if case .intent = entry { context.preparedWrites += 1 }
+        if case .intent(_, let id) = entry { context.preparedWrites[id.driver, default: 0] += 1 }
         bytes += entry.size
         if let change = LogRecords.put(.init(index: last, ballot: accepted, entry: entry)) {
             context.write(change)
@@ -100,6 +100,7 @@ struct LogReplica: Sendable {
     /// Removes entries that a majority has applied, whether or not this replica has them.
     mutating func drop(through index: UInt64, _ context: inout ShardContext) {
         guard index > base else { return }
+        if index > applied { context.logSkips[accepted.node, default: 0] += 1 }
         let count = Int(min(index, last) - base)
         for offset in 0..<count {
             let entry = slots[offset].entry
