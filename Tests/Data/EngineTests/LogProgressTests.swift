@@ -54,6 +54,22 @@ import Testing
         #expect(one.call("SET k v") == .ok)
     }
 
+    @Test func `followers learn of commits at once while a backup waits`() throws {
+        let one = try OneKeyCluster(isLinearizable: true)
+        func isSettled() -> Bool {
+            one.cluster.wait(ms: 10)
+            return one.cluster.nodes.allSatisfy {
+                $0.process?.shards[0].plane.cutState.obstacle == nil
+            }
+        }
+        for _ in 0..<2 { one.call("INCR k") }
+        #expect(!isSettled())
+        for node in 1...3 { one.cluster.post(.pausedForBackup(true), to: node, shard: 0) }
+        #expect(isSettled())
+        one.call("INCR k")
+        #expect(isSettled())
+    }
+
     @Test func `a log that is never empty is not stuck`() throws {
         let one = try OneKeyCluster(isLinearizable: true)
         for _ in 0..<600 {

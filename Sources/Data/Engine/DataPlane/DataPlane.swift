@@ -97,6 +97,8 @@ public struct DataPlane: Sendable {
             context.routing.setReachable(node, false)
             blocking.noteRoutingChange()
         case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
+        case .pausedForBackup(let isPaused):
+            coordination.logs.announceCommits(isPaused, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow, let isExhausted):
             (context.isSpaceLow, context.isSpaceExhausted) = (isLow, isExhausted)

@@ -54,6 +54,8 @@ public enum ShardEvent: Sendable {
     case peerDraining(NodeNumber)
     /// Client writes wait while an authority asks whether the cluster is empty.
     case writesHeld(Bool)
+    /// Whether writes are paused for a backup, which waits until all replicas have applied them.
+    case pausedForBackup(Bool)
     /// This upper bound of actor epochs, in ms, is now durable.
     case epochCeilingRaised(UInt64)
     /// `isExhausted`: no batch after the open one is written until space returns.

@@ -52,6 +52,7 @@ extension Coordination {
             replica.drop(through: min(releasable, leader.drained(replica)), &context)
             leader.confirm(replica, counter: counter, &context)
         }
+        if logs.announcesCommits { logs.announce(partition, &context) }
         if wasFull, !logs.all[index].isFull { wakeLog(partition, &context) }
         resignIfDue(partition, &context)
     }

@@ -10,8 +10,9 @@ internal import MartletPlacement
 struct LogLeader: Sendable {
     private struct Member: Sendable {
         let node: NodeNumber
-        /// The last entry and round that it was sent, and when.
+        /// The last entry, commit index and round that it was sent, and when.
         var sent: UInt64 = 0
+        var sentCommit: UInt64 = 0
         var sentRound: UInt64 = 0
         var sentNs: UInt64 = 0
         /// Its latest acknowledgement, of each field.
@@ -93,6 +94,13 @@ struct LogLeader: Sendable {
         send(replica, counter: counter, &context) { member, _ in member.sent < replica.last }
     }
 
+    /// Tells the followers of new commits, without asking them to sync.
+    mutating func announce(_ replica: LogReplica, counter: UInt64, _ context: inout ShardContext) {
+        send(replica, counter: counter, isRead: true, &context) { member, _ in
+            member.sentCommit < replica.applied
+        }
+    }
+
     /// Starts a round for the waiting reads, unless one is in flight. Only a quorum is asked: those
     /// that have answered last.
     mutating func confirm(_ replica: LogReplica, counter: UInt64, _ context: inout ShardContext) {
@@ -157,6 +165,7 @@ struct LogLeader: Sendable {
             append.entries = replica.entries(after: append.previous)
             context.send(.append(append), about: replica.positions, to: member.node)
             (members[place].sent, members[place].sentRound) = (replica.last, append.round)
+            members[place].sentCommit = append.commit
             (members[place].sentNs, isSent) = (context.now.monotonicNs, true)
         }
         guard isSent else { return }

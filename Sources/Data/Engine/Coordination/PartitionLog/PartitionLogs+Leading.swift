@@ -68,6 +68,15 @@ extension PartitionLogs {
         all[partition.index].update { [counter] in $0.replicate($1, counter: counter, &context) }
     }
 
+    mutating func announceCommits(_ isOn: Bool, _ context: inout ShardContext) {
+        announcesCommits = isOn
+        for partition in active where isOn { announce(partition, &context) }
+    }
+
+    mutating func announce(_ partition: PartitionID, _ context: inout ShardContext) {
+        all[partition.index].update { [counter] in $0.announce($1, counter: counter, &context) }
+    }
+
     /// Counts the leader's own copy as it is now, once that is durable.
     mutating func mark(_ partition: PartitionID, _ context: inout ShardContext) {
         guard let ballot = all[partition.index].leader?.ballot else { return }

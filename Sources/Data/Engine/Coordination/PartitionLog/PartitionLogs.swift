@@ -37,6 +37,8 @@ struct PartitionLogs: Sendable {
     /// Committed writes that could not be applied.
     var skippedCount = 0
     var nextTickNs: UInt64 = 0
+    /// Whether leaders tell their followers of each commit at once.
+    var announcesCommits = false
     /// The highest write counter that this shard has issued or seen.
     private(set) var counter: UInt64 = 0
     private var storedCounter: UInt64 = 0
