@@ -30,9 +30,7 @@ final class OnlineRestore {
     private let task: BackupTask
     private var batch: [(key: ObjectKey, restore: KeyRestore)] = []
     private var batchBytes = 0
-    /// The key of which only some parts are written.
-    private var partial: ObjectKey?
-    /// Whether it may hold a client's writes.
+    /// Whether the key that is being written in parts may hold a client's writes.
     private var isPartialChanged = false
 
     init(_ selection: BackupOrder.Selection, _ task: BackupTask) {
@@ -54,30 +52,34 @@ final class OnlineRestore {
         let cache = try ChunkCache(
             in: configuration.dataDirectory + "/backup-chunks",
             freeBytesMin: configuration.diskFloorBytes)
+        var pieces = PiecewiseRestore(backup: choice.name, replaces: selection.replaces)
         var failure: StorageError?
-        do throws(StorageError) { try copy(choice, cache) } catch { failure = error }
+        do throws(StorageError) { try copy(choice, cache, &pieces) } catch { failure = error }
+        pieces.abandon(isChanged: isPartialChanged, send: sendOnce)
         try cache.clear()
         guard let failure else { return task.report { $0.figures["percent"] = 100 } }
         var reason = "\(failure.reason); the restore is incomplete"
-        if let partial, isPartialChanged || !delete(partial) {
-            reason +=
-                ", and so is the key \(Self.title(of: partial)) in database \(partial.database): "
-                + "delete it"
+        if let (key, database) = pieces.partial {
+            reason += ", and so is the key \(Self.title(of: key)) in database \(database)"
+            if isPartialChanged || failure.isDamage { reason += ": delete it" }
         }
         throw .refused(
             reason: reason
                 + (failure.isDamage ? catalog.alternative(to: choice.name) : "; run it again"))
     }
 
-    /// Otherwise the next restore would skip it as an existing key.
-    private func delete(_ key: ObjectKey) -> Bool {
-        let latch = Latch<[Reply]>()
-        task.services.onDesk(0) { $0.run([(key, Operation("DEL"))], done: latch.open) }
+    private static func command(_ request: KeyRequest) -> Command {
+        (ObjectKey(request.key, in: request.database ?? .zero), request.operation)
+    }
+
+    private func sendOnce(_ request: KeyRequest) -> Bool {
+        let (latch, command) = (Latch<[Reply]>(), Self.command(request))
+        task.services.onDesk(0) { $0.run([command], done: latch.open) }
         return latch.wait(timeoutMs: Self.deletionMsMax)?.first?.isError == false
     }
 
-    private static func title(of key: ObjectKey) -> String {
-        "'\(String(decoding: key.bytes, as: UTF8.self).printable)'"
+    private static func title(of key: [UInt8]) -> String {
+        "'\(String(decoding: key, as: UTF8.self).printable)'"
     }
 
     private func isSelected(_ key: ObjectKey) -> Bool {
@@ -85,7 +87,9 @@ final class OnlineRestore {
             && selection.database ?? key.database.index == key.database.index
     }
 
-    private func copy(_ choice: BackupChoice, _ cache: ChunkCache) throws(StorageError) {
+    private func copy(_ choice: BackupChoice, _ cache: ChunkCache, _ pieces: inout PiecewiseRestore)
+        throws(StorageError)
+    {
         let reader = try BackupReader(choice, in: task.store, cache, task.noteRead) {
             error throws(StorageError) in throw error
         }
@@ -97,13 +101,12 @@ final class OnlineRestore {
             if exchange(&percent, with: key.percentOfRing) != key.percentOfRing {
                 task.report { $0.figures["percent"] = key.percentOfRing }
             }
+            let nowMs = task.services.clusterTimeUs / 1000
             guard let object,
-                let restore = KeyRestore(
-                    object, replaces: selection.replaces,
-                    nowMs: task.services.clusterTimeUs / 1000),
+                let restore = KeyRestore(object, replaces: selection.replaces, nowMs: nowMs),
                 !object.isCorrupt
             else { return }
-            guard !restore.hasMore else { return try write(restore, of: object, to: key) }
+            guard !restore.hasMore else { return try write(object, to: key, nowMs: nowMs, &pieces) }
             batch.append((key, restore))
             batchBytes += object.payloadSize
             if batch.count >= Self.batchKeysMax || batchBytes >= Self.batchBytesMax {
@@ -120,22 +123,17 @@ final class OnlineRestore {
         (batch, batchBytes) = ([], 0)
     }
 
-    private func write(_ restore: KeyRestore, of object: Object, to key: ObjectKey)
-        throws(StorageError)
-    {
-        var restore = restore
-        guard !restore.isSkipped(after: try send([(key, restore.first)])[0]) else {
-            return count(restored: 0, skipped: 1)
-        }
-        partial = key
+    private func write(
+        _ object: Object, to key: ObjectKey, nowMs: UInt64, _ pieces: inout PiecewiseRestore
+    ) throws(StorageError) {
         if object.isPaged {
             task.services.log.info(
                 "restoring a key in parts", ["key": .text(key.bytes.percentEncoded)])
         }
-        while let operation = restore.next(), !object.isCorrupt { _ = try send([(key, operation)]) }
-        guard !object.isCorrupt else { return }
-        partial = nil
-        count(restored: 1, skipped: 0)
+        let isWritten = try pieces.write(object, to: key.bytes, in: key.database, nowMs: nowMs) {
+            request throws(StorageError) in try send([Self.command(request)])[0]
+        }
+        if !object.isCorrupt { count(restored: isWritten ? 1 : 0, skipped: isWritten ? 0 : 1) }
     }
 
     private func count(restored: Int, skipped: Int) {
@@ -165,7 +163,8 @@ final class OnlineRestore {
                         || ["ERR", "WRONGTYPE", "DISKFULL"].contains(error.code)
                 else { continue }
                 isPartialChanged = error.code == "ERR"
-                throw .refused(reason: "key \(Self.title(of: commands[index].key)): \(error.text)")
+                let key = Self.title(of: commands[index].key.bytes)
+                throw .refused(reason: "key \(key): \(error.text)")
             }
             open.removeAll { !replies[$0].isError }
         }

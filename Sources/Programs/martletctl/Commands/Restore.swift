@@ -18,7 +18,7 @@ extension Subcommand {
               --replace            also overwrite the keys that exist
 
             It continues if martletctl exits. 'martletctl backup --stop' cancels it. If its node
-            exits meanwhile, a large key may be incomplete: run it again with --replace.
+            exits meanwhile, a large key may be incomplete until you restore that backup again.
             """,
         run: { invocation throws(Failure) in
             let (directory, order) = try restoreOrder(invocation.words[...])
@@ -28,7 +28,11 @@ extension Subcommand {
                 throw .failed("a restore into a running cluster needs feature level 4")
             }
             return try members.run(in: directory, isLocal: true) { run throws(BackupRun.Failure) in
-                guard let report = try run.perform(order).first else {
+                let reports: [JSON]
+                do throws(BackupRun.Failure) { reports = try run.perform(order) } catch {
+                    throw BackupRun.Failure("the restore has failed: \(error.reason)")
+                }
+                guard let report = reports.first else {
                     throw BackupRun.Failure("the node is no member")
                 }
                 guard !invocation.wantsJSON else { return report.text + "\n" }
