@@ -120,7 +120,8 @@ extension NodeAdmin {
         switch removal {
         case .forget: return quorumLoss(by: [.forget(members.map(\.id))])?.description
         case .recover:
-            guard left.count > voters.count / 2 else { return nil }
+            // Restored voters may not count. The control plane knows which.
+            guard consensus.isSure, left.count > voters.count / 2 else { return nil }
             return "a majority of the voters remains without them (\(left.count) of "
                 + "\(voters.count)): start those, and use 'martletctl forget'"
         }
