@@ -138,6 +138,7 @@ class Backups(unittest.TestCase):
         with accounts.transferring(nodes[:2]):
             promised = dict(accounts.acknowledged)
             self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
+        self.assertNotIn("has prepared a transaction", nodes[0].log)
         nodes[1].kill()
         self.expect_failure("no majority", nodes[0], "backup", self.url)
         bank.check(self.restored(), promised)
@@ -290,6 +291,38 @@ class Backups(unittest.TestCase):
         for node in nodes:
             node.kill()
         self.expect_values(self.restored(), {"k": b"late"})
+
+    @soak_only
+    def test_restored_members_go_on_without_one_that_was_down(self) -> None:
+        nodes = self.cluster(3)
+        bank.Bank(nodes[0])
+        nodes.pop().kill()
+        nodes[0].martletctl("backup", self.url)
+        for node in nodes:
+            node.kill()
+            shutil.rmtree(node.data)
+        for number, node in enumerate(nodes, 1):
+            node.launch(BINARIES, self.settings | {"restore": f"{self.url}/node-{number}"})
+        for node in nodes:
+            wait_for("the loss to be noticed", lambda node=node: "declared dead" in node.log)
+        nodes[0].martletctl("recover", 3)
+        nodes[0].martletctl("forget", 3)
+        bank.check(nodes[1], {})
+
+    @soak_only
+    def test_a_restore_into_a_stopping_node_is_redone(self) -> None:
+        node, other, _ = self.cluster(3)
+        for _ in range(50):
+            node.call("RPUSH", "list", *[bytes(1000)] * 1000)
+        node.martletctl("backup", self.url)
+        node.call("DEL", "list")
+        with ThreadPoolExecutor(1) as pool:
+            first = pool.submit(node.martletctl, "restore", self.url, "--all", status=1)
+            wait_for("the first part", lambda: node.call("LLEN", "list"))
+            node.stop()
+            self.assertIn("the restore has failed", first.result())
+        other.martletctl("restore", self.url, "--all")
+        self.assertEqual(other.call("LLEN", "list"), 50_000)
 
     @soak_only
     def test_a_wrong_key_is_refused(self):
