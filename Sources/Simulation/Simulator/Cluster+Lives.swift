@@ -133,6 +133,7 @@ extension Cluster {
     private func recover(_ index: Int, _ topology: Topology) {
         // Recovery writes what it found in the log to table files, and syncs those.
         _ = self[index].disk.sync(.max)
+        self[index].disk.dropUnfinishedCopies()
         guard self[index].disk.finishFlush(topology.partitioning) else { return }
         for shard in 0..<shardCount(index) {
             observer?(

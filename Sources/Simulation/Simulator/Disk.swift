@@ -148,6 +148,17 @@ struct Disk {
         return synced
     }
 
+    /// - Precondition: all is synced.
+    mutating func dropUnfinishedCopies() {
+        let markers = scan(.meta, from: CopyMarker.keysStart, to: CopyMarker.keysEnd, .unlimited)
+        for marker in markers.records {
+            for change in CopyMarker.cleanup(of: marker.key, read: { written[.objects][$0] }) {
+                written.apply(change)
+                durable.apply(change)
+            }
+        }
+    }
+
     /// What a start does first: drops what a flush covers that the last run had not come to.
     /// Returns whether there was any.
     ///

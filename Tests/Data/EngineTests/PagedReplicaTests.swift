@@ -94,6 +94,33 @@ import Testing
         #expect(held(2)?.cellCount == 440)
     }
 
+    @Test func `a start deletes the pages of a copy that a crash has interrupted`() throws {
+        func pages() -> [[UInt8]] {
+            cluster[primaries[2]].disk.records.cells.names(ofHead: RecordKey.head(of: key))
+        }
+        fill(300)
+        stop(2)
+        cluster.wipe(primaries[2])
+        cluster.weather.messageMs = 4
+        cluster.start(primaries[2])
+        for _ in 0..<20_000 where pages().isEmpty { cluster.wait(ms: 1) }
+        cluster.crash(primaries[2], losesPower: false)
+        try #require(!pages().isEmpty && cluster[primaries[2]].disk.records[key] == nil)
+        cluster.start(primaries[2])
+        #expect(pages().isEmpty)
+    }
+
+    @Test func `a marker never deletes the pages of a stored head`() throws {
+        fill(100)
+        let head = RecordKey.head(of: key)
+        let record = try #require(held(0)).outline(generation: 7, deltaCount: 0)
+        for (generation, deletesPages) in [(UInt64(7), false), (8, true)] {
+            let marker = CopyMarker.key(of: RecordKey.cells(ofHead: head, generation: generation))
+            #expect(CopyMarker.cleanup(of: marker) { _ in record }.count == (deletesPages ? 2 : 1))
+            #expect(CopyMarker.cleanup(of: marker) { _ in Object.invalidRecord }.count == 1)
+        }
+    }
+
     @Test(arguments: [0, 1, 40])
     func `a lost page is repaired, and is not taken for a removal`(place: Int) {
         fill(300)

@@ -99,6 +99,21 @@ extension NodeFacts {
         }
     }
 
+    /// Deletes the pages of the collections that the last run was still copying.
+    func dropUnfinishedCopies() throws(StorageError) {
+        let markers = try records(in: .meta, from: CopyMarker.keysStart, to: CopyMarker.keysEnd)
+        guard !markers.isEmpty else { return }
+        var batch = WriteBatch()
+        for (key, _) in markers {
+            let changes = CopyMarker.cleanup(of: key) { name in
+                let found = try storage.read(name, from: .objects, mayBlock: true)
+                return if case .found(let head) = found { head } else { nil }
+            }
+            for change in changes { batch.append(change) }
+        }
+        try write(batch)
+    }
+
     // MARK: UnverifiedPartitions
 
     /// Marks every partition as unverified.

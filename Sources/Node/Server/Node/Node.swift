@@ -209,6 +209,7 @@ public final class Node {
             (gaps, promise) = (try facts.gaps(), try facts.promise())
             (stampsUsedMs, foundLogs) = (try facts.stampsUsedMs(), try facts.logs())
             foundIntents = try facts.intents()
+            try facts.dropUnfinishedCopies()
             hints = try HintReading.accounts(in: storage, topology.partitioning)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,

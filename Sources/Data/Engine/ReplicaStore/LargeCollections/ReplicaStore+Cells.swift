@@ -99,7 +99,7 @@ extension ReplicaStore {
             guard let changes = CellChanges(from: copy.object, to: object),
                 copy.store(object, changes, into: &writes)
             else { return nil }
-            copies.incoming.removeAll { $0.generation == copy.generation }
+            copies.remove(copy, &context)
             return Spill(copy)
         }
         let (generation, prefix) = nextGeneration(of: key, context)

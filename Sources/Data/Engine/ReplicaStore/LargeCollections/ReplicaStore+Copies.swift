@@ -25,6 +25,17 @@ struct CollectionCopies: Sendable {
     var incoming: [Incoming] = []
     var outgoing: [(copy: UInt64, source: CopySource, untilNs: UInt64)] = []
 
+    mutating func add(_ new: Incoming, _ context: inout ShardContext) {
+        incoming.append(new)
+        context.write(.put(.meta, key: CopyMarker.key(of: new.copy.pages.prefix), value: []))
+    }
+
+    /// Call in the batch that deletes its pages or stores their head.
+    mutating func remove(_ pages: PagedCollection, _ context: inout ShardContext) {
+        incoming.removeAll { $0.generation == pages.generation }
+        context.write(.delete(.meta, key: CopyMarker.key(of: pages.prefix)))
+    }
+
     func complete(holding object: Object) -> PagedCollection? {
         incoming.first { $0.copy.isComplete && $0.copy.pages.holds(object) }?.copy.pages
     }
@@ -54,7 +65,7 @@ extension ReplicaStore {
         else { return nil }
         var earlier = copies.incoming.last { $0.key == key && $0.copy.isComplete }?.copy.pages
         if let handle = peek(key) {
-            // A crash during an earlier copy has left its pages behind.
+            // A salvaged directory may have pages without a `CopyMarker`.
             deleteCells(of: key, except: cache[handle].spill?.prefix, &context)
             earlier = cache[handle].spill?.paged
         }
@@ -63,8 +74,9 @@ extension ReplicaStore {
             into: PagedCollection(generation: generation, prefix: prefix, pages),
             reusing: earlier ?? suspects.remains(of: key))
         let nowNs = context.now.monotonicNs
-        copies.incoming.append(
-            .init(key: key, copy: copy, startedNs: nowNs, untilNs: nowNs + CollectionCopies.idleNs))
+        copies.add(
+            .init(key: key, copy: copy, startedNs: nowNs, untilNs: nowNs + CollectionCopies.idleNs),
+            &context)
         return generation
     }
 
@@ -103,8 +115,8 @@ extension ReplicaStore {
         for dropped in copies.incoming where isDropped(dropped) {
             dropped.copy.pages.markCorrupt()
             context.deleteCells(under: dropped.copy.pages.prefix)
+            copies.remove(dropped.copy.pages, &context)
         }
-        copies.incoming.removeAll(where: isDropped)
     }
 
     // MARK: Converting cell records
@@ -118,10 +130,11 @@ extension ReplicaStore {
         else { return }
         let (generation, prefix) = nextGeneration(of: key, context)
         let empty = PagedCollection(generation: generation, prefix: prefix, pages)
-        copies.incoming.append(
+        copies.add(
             .init(
                 key: key, copy: CollectionCopy(into: empty, reusing: nil),
-                localSource: CopySource(object, pages.limits), startedNs: 0, untilNs: .max))
+                localSource: CopySource(object, pages.limits), startedNs: 0, untilNs: .max),
+            &context)
     }
 
     /// Takes one step of one conversion, and drops idle copies. Called every tick.
