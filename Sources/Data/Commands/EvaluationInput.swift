@@ -161,7 +161,7 @@ public struct EvaluationInput: Sendable {
     }
 
     /// 384 MiB by default: all of any collection that is kept in memory.
-    private var removalSizeMax: Int { 6 * min(replySizeMax, .max / 6) }
+    var removalSizeMax: Int { 6 * min(replySizeMax, .max / 6) }
 
     /// How many elements one command may remove one by one. Its write names each of them.
     var removalCountMax: Int {

@@ -321,6 +321,7 @@ extension ClusterOptions.Bounds {
             settings.pageLimits.residentSizeMax = inlineCells << 11
             settings.pageLimits.stepSize = inlineCells << 6
         }
+        if let bytes = recordBytes { settings.recordSizeMax = bytes }
         if let count = endings { settings.endingsMax = count }
         if let bytes = heavyWork {
             settings.heavyWork.sizeMin = 0

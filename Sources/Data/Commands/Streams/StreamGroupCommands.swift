@@ -4,6 +4,8 @@ internal import MartletRESP
 /// `XGROUP`: creates and removes consumer groups and their consumers.
 enum StreamGroupCommands {
     private static let type = StreamCommands.type
+    /// What a pending entry counts towards size limits: it has two cells with short names.
+    private static let pendingEntrySize = 2 * (Value.elementOverhead + 64)
 
     static let all: [CommandSpec] = [
         CommandSpec(
@@ -145,6 +147,16 @@ enum StreamGroupCommands {
         KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             let group = try stream(input).group(ofSubcommand: arguments)
             guard group.hasConsumer(arguments.argument(4)) else { return Outcome(.integer(0)) }
+            // Among those of other consumers, its entries are removed one by one.
+            let (own, countMax) = (
+                group.pendingCount(of: arguments.argument(4)),
+                input.removalSizeMax / pendingEntrySize
+            )
+            guard own <= countMax || own >= group.pendingCount() else {
+                throw CommandFailure(
+                    "ERR the consumer has more than \(countMax) pending entries: acknowledge or "
+                        + "claim some first")
+            }
             var edits = StreamEdits()
             let count = edits.removeConsumer(arguments.argument(4), from: group)
             return Outcome(.number(count), edits.mutation)

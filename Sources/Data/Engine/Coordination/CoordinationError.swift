@@ -53,6 +53,13 @@ enum CoordinationError {
         "ERR the key has a forged causal context: delete it in another mode, and await its purge"
     )
 
+    static func recordTooLarge(_ settings: borrowing ShardSettings) -> Reply {
+        .error(
+            "ERR", .notDone,
+            "the changes to one key exceed \(settings.recordSizeMax) bytes: change fewer elements "
+                + "at a time")
+    }
+
     static func uncommitted(isWrite: Bool) -> Reply {
         .error(
             "NOQUORUM", isWrite ? .unknown : .notDone,

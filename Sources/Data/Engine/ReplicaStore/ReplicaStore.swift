@@ -122,7 +122,7 @@ struct ReplicaStore: Sendable {
     // MARK: Writing
 
     /// Applies a local write under a new dot, and stores it. Returns the dot and the record for the
-    /// other replicas, which is empty if a corrupt page has prevented the write.
+    /// other replicas, which is empty if a corrupt page or its size has prevented the write.
     mutating func apply(
         _ mutation: ObjectMutation, to handle: CacheHandle, mayRetire: Bool = false,
         _ context: inout ShardContext
@@ -213,7 +213,7 @@ struct ReplicaStore: Sendable {
     }
 
     /// Adds the object to the open batch. Returns its patch if it has one, or else its head record.
-    /// Returns nothing, and undoes the change, if a page is corrupt.
+    /// Returns nothing, and undoes the change, if `storeCells` fails.
     ///
     /// - Parameter given: the encoded object, if known.
     @discardableResult

@@ -30,6 +30,8 @@ public struct ShardSettings: Sendable {
     public var collectionSizeMax = 320 << 20
     /// The most bytes that the strings of one reply may have.
     public var replySizeMax = 64 << 20
+    /// Of one write's record: a peer frame has 512 MiB, and carries other messages too.
+    package var recordSizeMax = 500 << 20
     /// A larger reply is streamed, in parts of about this size.
     package var replyPartSize = 512 << 10
     /// A collection with more cells is not stored in its head record.

@@ -88,10 +88,20 @@ extension Branch {
         context.branchBudget.refusal(of: id, valueSizeMax: context.settings.valueSizeMax)
     }
 
+    /// Nil if a peer frame can carry its record.
+    func refusalByRecordSize(_ context: borrowing ShardContext) -> Reply? {
+        let sizeMax = context.settings.recordSizeMax
+        guard hasWrites, staged.base.payloadSize + staged.entry.object.payloadSize > sizeMax,
+            ReplicaStore.record(of: staged)?.count ?? 0 > sizeMax
+        else { return nil }
+        return CoordinationError.recordTooLarge(context.settings)
+    }
+
     /// After the decision it is too late to find that a key's write cannot reach its quorum.
     func refusal(
         toPrepare request: Request, _ context: inout ShardContext
     ) -> Reply? {
+        if let refusal = refusalByRecordSize(context) { return refusal }
         let (replicas, size) = (locks.replicas, staged.base.payloadSize)
         guard hasWrites, !context.routing.unreachedPlaces(of: replicas).isEmpty else {
             return nil

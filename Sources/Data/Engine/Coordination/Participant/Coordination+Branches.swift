@@ -143,6 +143,9 @@ extension Coordination {
         guard known != nil || index != nil && store.isUndisturbed(request.key) else {
             return respond(to: request.origin, TransactionStep.lost, &context)
         }
+        if known == nil, let index, let refusal = branches[at: index].refusalByRecordSize(context) {
+            return respond(to: request.origin, refusal, &context)
+        }
         let unreached = context.routing.unreachedPlaces(of: replicas)
         let needs =
             index.map { branches[at: $0].needs }

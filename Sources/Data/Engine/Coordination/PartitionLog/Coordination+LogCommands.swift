@@ -260,7 +260,11 @@ extension Coordination {
                 noteChange(by: request, events: events, context.feed)
             }
             guard let index = logs.log(staged, partition, &store, &context) else {
-                return respond(to: request.origin, CoordinationError.unreadable, &context)
+                let error =
+                    staged.isCorrupt
+                    ? CoordinationError.unreadable
+                    : CoordinationError.recordTooLarge(context.settings)
+                return respond(to: request.origin, error, &context)
             }
             hold(reply, to: command, until: index, isWrite: true, partition, &context)
         }

@@ -126,7 +126,10 @@ extension Coordination {
                 let index = logs.log(
                     branch.staged, record: branch.record, sinceNs: branch.startedNs, partition,
                     &store, &context)
-            else { return respond(to: command.request.origin, TransactionStep.lost, &context) }
+            else {
+                let error = branch.refusalByRecordSize(context) ?? TransactionStep.lost
+                return respond(to: command.request.origin, error, &context)
+            }
             entry = index
         } else {
             entry = logs.append(

@@ -23,12 +23,15 @@ extension PartitionLogs {
         return staged.write(mutation, counter: counter, nowMs: nowMs, &context)
     }
 
-    /// Appends the staged writes, and returns the entry's index; nil if a page is corrupt.
+    /// Appends the staged writes, and returns the entry's index; nil if a page is corrupt or the
+    /// record too large to send.
     mutating func log(
         _ staged: StagedObject, record: [UInt8]? = nil, sinceNs: UInt64? = nil,
         _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> UInt64? {
-        guard let record = record ?? ReplicaStore.record(of: staged) else { return nil }
+        guard let record = record ?? ReplicaStore.record(of: staged),
+            record.count <= context.settings.recordSizeMax
+        else { return nil }
         let key = staged.entry.key
         context.counters.writes += 1
         context.counters.logWrites += 1

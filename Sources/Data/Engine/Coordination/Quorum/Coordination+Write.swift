@@ -36,7 +36,10 @@ extension Coordination {
             : store.apply(mutation, to: handle, mayRetire: mayRetire, &context)
         guard !record.isEmpty else {
             context.counters.writes -= 1
-            return respond(to: command.request.origin, CoordinationError.unreadable, &context)
+            let error =
+                store.isCorrupt(handle)
+                ? CoordinationError.unreadable : CoordinationError.recordTooLarge(context.settings)
+            return respond(to: command.request.origin, error, &context)
         }
         var reply = reply
         if case .dynamo(_, let seen) = mutation {

@@ -25,7 +25,7 @@ extension ReplicaStore {
     ///
     /// - Returns: the head record, nil if the object is stored inline; and the patch for replicas
     ///   that held the previous version, nil if they need the whole object. Nil if a page is
-    ///   corrupt: the entry then has its stored object again.
+    ///   corrupt, or the patch too large to send: the entry then has its stored object again.
     @inline(never)
     mutating func storeCells(
         handle: CacheHandle, _ change: ObjectChange, _ context: inout ShardContext
@@ -66,6 +66,12 @@ extension ReplicaStore {
             guard let new = newGeneration(of: object, from: copy, key, &context) else { return nil }
             if let old = exchange(&spill, with: new) { deleteCells(of: old, &context) }
             return (new.outline, nil)
+        }
+        // A cell takes at least two bytes for its lengths.
+        if changes.size + 2 * changes.count > context.settings.recordSizeMax, case .event = change,
+            context.routing.replicas(of: key).holders > 1
+        {
+            return nil
         }
         var writes = PageWrites(batch: context.batches.open)
         guard spill?.paged?.store(object, changes, into: &writes) != false else { return nil }

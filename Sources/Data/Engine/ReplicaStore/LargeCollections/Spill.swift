@@ -96,18 +96,20 @@ struct Spill: Sendable {
 
     /// The patch for a replica that holds an earlier version; nil if the journal lacks it.
     func patch(since fingerprint: UInt64) -> [UInt8]? {
-        state[0].journal.lastIndex { $0.fingerprint == fingerprint }.map(patch(fromStep:))
+        state[0].journal.lastIndex { $0.fingerprint == fingerprint }.flatMap(patch(fromStep:))
     }
 
     /// The same for a replica that has seen `context`.
     func patch(since context: CausalContext) -> [UInt8]? {
-        state[0].journal.lastIndex { context.includes($0.base) }.map(patch(fromStep:))
+        state[0].journal.lastIndex { context.includes($0.base) }.flatMap(patch(fromStep:))
     }
 
-    private func patch(fromStep index: Int) -> [UInt8] {
+    private func patch(fromStep index: Int) -> [UInt8]? {
         let steps = state[0].journal[index...]
         let changes = CellChanges(steps.flatMap(\.names), of: stored)
         guard !isCorrupt else { return Object.invalidRecord }
+        // The journal bounds only the names.
+        guard changes.size <= Object.payloadSizeMax else { return nil }
         return ObjectPatch.encode(outline: stored.outline(), base: steps[index].base, changes)
     }
 }
