@@ -29,7 +29,8 @@ struct KeyOperation: Sendable {
         static let alwaysLocks = Traits(rawValue: 1 << 7)
         /// Needs the feature level of recent commands: release 0.2.0 could not parse it.
         static let isRecent = Traits(rawValue: 1 << 8)
-
+        /// Unpacks a collection from a `DUMP` payload.
+        static let unpacksCollection = Traits(rawValue: 1 << 9)
     }
 
     let kind: Operation.Kind
@@ -40,6 +41,8 @@ struct KeyOperation: Sendable {
     var engineOperation: EngineOperation?
     /// Nil unless a large reply can be streamed.
     var elements: Selector?
+    /// Nil unless it may process many elements: see `processing`.
+    var elementCount: (@Sendable (EvaluationInput) throws -> Int)?
     /// The quorums and the timeout among the command's own options.
     var consistency: ConsistencyOverride?
 
@@ -63,6 +66,19 @@ struct KeyOperation: Sendable {
         self.traits = traits
         self.evaluate = evaluate
     }
+
+    /// Lets a worker evaluate it if `count` is large. That estimates, without visiting them, how
+    /// many elements it copies or changes.
+    func processing(_ count: @escaping @Sendable (EvaluationInput) throws -> Int) -> KeyOperation {
+        var operation = self
+        operation.elementCount = count
+        return operation
+    }
+}
+
+extension KeyOperation.Traits {
+    /// Only a string's payload begins with 0.
+    init(restoring payload: [UInt8]) { self = payload.first == 0 ? [] : .unpacksCollection }
 }
 
 /// An estimate of the bytes that an operation processes, as a function of the value's size. The

@@ -1,5 +1,5 @@
 internal import MartletEssentials
-internal import MartletObjects
+public import MartletObjects
 internal import MartletRESP
 
 /// What one command does to one key: a read, and perhaps a write.
@@ -86,6 +86,27 @@ public enum Operation: Sendable, Equatable {
         case .step(let step): Self.storingCost * step.payloadSize
         case .command(let command): command.body.workload.bytes(onValueOf: size)
         }
+    }
+
+    /// Whether it processes elements of more than `size` bytes, counted as for size limits.
+    public func processes(over size: Int, of object: borrowing Object, nowMs: UInt64) -> Bool {
+        guard case .command(let command) = self else { return false }
+        // A short element takes about an eighth of that in a payload.
+        if command.body.traits.contains(.unpacksCollection) { return 8 * payloadSize > size }
+        guard let elementCount = command.body.elementCount, object.payloadSize > size,
+            object.cellCount > 1
+        else { return false }
+        let input = EvaluationInput(
+            object, nowMs: nowMs, valueSizeMax: .max, collectionSizeMax: .max, randomSeed: 0)
+        // Evaluation reports the error.
+        let count = min((try? elementCount(input)) ?? 0, object.cellCount)
+        return count > 1 && count * (object.payloadSize / object.cellCount) > size
+    }
+
+    /// Whether `processes(over:of:nowMs:)` can be true.
+    public var mayProcessMuch: Bool {
+        guard case .command(let command) = self else { return false }
+        return command.body.elementCount != nil || command.body.traits.contains(.unpacksCollection)
     }
 
     /// Nil unless the engine evaluates the operation itself.

@@ -161,6 +161,12 @@ extension Object {
         record.count > 1 && record[0] == formatVersion && record[1] & ~deadlineFlag == outlineType
     }
 
+    /// Whether the record is a collection with its cells, judging by two bytes.
+    public static func isWholeCollection(record: Span<UInt8>) -> Bool {
+        record.count > 1 && record[0] == formatVersion
+            && record[1] & ~deadlineFlag == collectionType
+    }
+
     /// The oldest that can say all that is here.
     private var formatVersion: UInt8 {
         guard collections == nil else { return Self.formatVersion }

@@ -322,6 +322,7 @@ extension ClusterOptions.Bounds {
             settings.pageLimits.stepSize = inlineCells << 6
         }
         if let bytes = recordBytes { settings.recordSizeMax = bytes }
+        if let bytes = loopBytes { settings.loopSizeMax = bytes }
         if let count = endings { settings.endingsMax = count }
         if let bytes = heavyWork {
             settings.heavyWork.sizeMin = 0

@@ -93,6 +93,8 @@ struct ClusterOptions {
         var endings: Int?
         /// Of a collection that is one record.
         var inlineCells: Int?
+        /// Of the elements that a loop processes without a worker.
+        var loopBytes: Int?
         /// Of one write's record.
         var recordBytes: Int?
         /// Of a bulk command that is atomic.

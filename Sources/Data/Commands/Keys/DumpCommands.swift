@@ -64,14 +64,15 @@ enum DumpCommands {
                 bytes: input.exists && input.size > Object.payloadSizeMax
                     ? .max : input.contents?.size ?? 0)
             return Outcome(input.contents.map { .bulk(DumpPayload.encode($0.value)) } ?? .null)
-        }
+        }.processing { _ in .max }
     }
 
     private static func restore(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let request = try parseRestore(arguments)
         let size = request.payload.count
         return KeyOperation(
-            .readModifyWrite, payloadSize: size, workload: .restores(size), traits: .mayKeepValue
+            .readModifyWrite, payloadSize: size, workload: .restores(size),
+            traits: KeyOperation.Traits(restoring: request.payload).union(.mayKeepValue)
         ) { input throws(CommandFailure) in
             try evaluate(request, input)
         }

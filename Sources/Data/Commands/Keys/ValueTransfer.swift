@@ -101,7 +101,7 @@ enum ValueTransfer {
                     .bulk(DumpPayload.encode(contents.value)), expiry,
                     input.version.map(Reply.bulk) ?? .integer(1),
                 ]))
-        }
+        }.processing { _ in .max }
     }
 
     private static func expiryMs(_ arguments: ArgumentList) throws(CommandFailure) -> UInt64? {
@@ -145,7 +145,8 @@ enum ValueTransfer {
         let replaces = arguments.argumentCount == 4
         guard replaces || arguments.keyword(4) == .nx else { throw .syntax }
         return KeyOperation(
-            .readModifyWrite, payloadSize: payload.count, workload: .restores(payload.count)
+            .readModifyWrite, payloadSize: payload.count, workload: .restores(payload.count),
+            traits: KeyOperation.Traits(restoring: payload)
         ) { input throws(CommandFailure) in
             guard replaces || !input.exists else { return Outcome(.null) }
             let value = try input.value(ofPayload: payload)

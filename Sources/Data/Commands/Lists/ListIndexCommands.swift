@@ -97,6 +97,9 @@ enum ListIndexCommands {
             let kept = range.indices(count: count)
             let removed = [kept.upperBound..<count, 0..<kept.lowerBound].filter { !$0.isEmpty }
             return Outcome(.ok, removed.isEmpty ? nil : .edit(.list(removed.map { .remove($0) })))
+        }.processing { input in
+            let count = try input.list()?.count ?? 0
+            return count - range.indices(count: count).count
         }
     }
 }

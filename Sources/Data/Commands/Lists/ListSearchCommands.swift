@@ -121,6 +121,10 @@ enum ListSearchCommands {
             if count >= 0 { found.reverse() }
             let edits = found.map { ListEdit.remove($0..<$0 + 1) }
             return Outcome(.integer(Int64(edits.count)), edits.isEmpty ? nil : .edit(.list(edits)))
+        }.processing { input in
+            // Comparing an element costs much less than removing it. With a count, the search
+            // usually ends early.
+            try count == 0 ? (input.list()?.count ?? 0) / 8 : Int(clamping: count.magnitude)
         }
     }
 }

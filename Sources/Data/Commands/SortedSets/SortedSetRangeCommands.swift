@@ -149,7 +149,7 @@ enum SortedSetRangeCommands {
                 try input.checkRemoval(elements: ranks.count)
                 let members = set.members(in: ranks).map(\.member)
                 return Outcome(.integer(Int64(members.count)), .removal(ofScored: members))
-            }
+            }.processing { try range.ranks(in: $0.sortedSet() ?? .empty).count }
         }
     }
 }

@@ -110,7 +110,7 @@ enum StreamCommands {
             // Otherwise it is not rewritten, so that a trim does not undo a concurrent `DEL`.
             if metadata != stream.metadata { edits.set(metadata) }
             return Outcome(.number(count), edits.mutation)
-        }
+        }.processing { try trim.removedCount(in: $0.stream() ?? .empty) }
     }
 
     private static func setID(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {

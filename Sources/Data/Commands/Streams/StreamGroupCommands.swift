@@ -128,7 +128,7 @@ enum StreamGroupCommands {
             var edits = StreamEdits()
             edits.removeGroup(name)
             return Outcome(.integer(1), edits.mutation)
-        }
+        }.processing { try 2 * stream($0).group(ofSubcommand: arguments).pendingCount() }
     }
 
     private static func addConsumer(_ arguments: ArgumentList) -> KeyOperation {
@@ -160,6 +160,9 @@ enum StreamGroupCommands {
             var edits = StreamEdits()
             let count = edits.removeConsumer(arguments.argument(4), from: group)
             return Outcome(.number(count), edits.mutation)
+        }.processing { input in
+            let group = try stream(input).group(ofSubcommand: arguments)
+            return 2 * group.pendingCount(of: arguments.argument(4))
         }
     }
 }

@@ -119,7 +119,7 @@ struct StreamTrim: Sendable {
     }
 
     /// How many of the oldest entries go, counting one that is being added.
-    private func removedCount(in stream: StreamView, adding added: StreamID? = nil) -> Int {
+    func removedCount(in stream: StreamView, adding added: StreamID? = nil) -> Int {
         let length = stream.count + (added == nil ? 0 : 1)
         let excess: Int
         switch threshold {

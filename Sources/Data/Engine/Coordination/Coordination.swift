@@ -41,6 +41,8 @@ struct Coordination: Sendable {
     var queues = KeyQueues()
     var lastSequence: UInt64 = 0
     var prefetches = PagePrefetches()
+    /// In order of arrival. Only the first is past `queued`.
+    var precomputations: [Precomputation] = []
     var storeWaiters = StoreWaiters()
     var reads = ReadRounds()
     var writes = WriteRounds()
@@ -233,6 +235,7 @@ struct Coordination: Sendable {
         reviewOwnWrites(&store, &context)
         failedWrites.tick(nowNs: context.now.monotonicNs)
         stalledPeers.tick(nowNs: context.now.monotonicNs)
+        tickPrecomputations(&store, &context)
         expireBranches(&store, &context)
         expireLocks(&store, &context)
         expireIntentRounds(&context)

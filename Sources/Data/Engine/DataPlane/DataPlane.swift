@@ -209,6 +209,7 @@ public struct DataPlane: Sendable {
     }
 
     private mutating func noteLost(on node: NodeNumber) {
+        coordination.releaseMessages(&store, &context)
         coordination.noteLost(node, &store, &context)
         maintenance.noteLost(node, &store, &context)
     }

@@ -62,6 +62,17 @@ struct Delta {
         patchFingerprint = patch.head.fingerprint
     }
 
+    /// The same for a patch or a whole object; nil also if it is corrupt.
+    init?(decoding record: [UInt8], completedWith own: Object) {
+        if ObjectPatch.isPatch(record) {
+            guard let patch = try? ObjectPatch(decoding: record) else { return nil }
+            self.init(patch, completedWith: own)
+        } else {
+            guard let object = try? Object(decoding: record) else { return nil }
+            self.init(head: object, headRecord: record)
+        }
+    }
+
     /// Of the sender's object.
     var fingerprint: UInt64 { patchFingerprint ?? head.fingerprint }
 }

@@ -15,6 +15,10 @@ struct StagedObject: Sendable {
     let isBaseSpilled: Bool
     /// The time that its writes have seen.
     fileprivate var writtenMs = UInt64.max
+    /// The record of all its writes, if a worker has made the last one.
+    fileprivate var record: [UInt8]?
+    /// Whether it is on pages that a worker has made, and so shares none with the base.
+    fileprivate var isRewritten = false
 
     var isCorrupt: Bool { base.isCorrupt || entry.object.isCorrupt }
 
@@ -52,21 +56,53 @@ extension ReplicaStore {
     ) {
         let last = staged.entry.object.latestDot(of: context.settings.node)
         let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
+        (staged.lastDot, staged.writtenMs, staged.record) = (dot, nowMs, nil)
+        if !context.precomputed.isEmpty,
+            let write = context.takePrecomputed(
+                mutation, dot: dot, on: staged.entry.object, staged.entry.key)
+        {
+            (staged.entry.object, staged.record) = (write.object, write.record)
+            if copies.keep(holding: write.object, untilNs: .max) { staged.isRewritten = true }
+            return
+        }
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
         if mayRetire, case .edit = mutation {
             retirement.apply(to: &staged.entry.object, of: staged.entry.key, context)
         }
         staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
-        (staged.lastDot, staged.writtenMs) = (dot, nowMs)
+    }
+
+    /// Returns a function that makes a write on `staged` off the loop, under the dot that the key's
+    /// next write will get. It reserves nothing.
+    mutating func precomputation(
+        on staged: StagedObject, into pages: PagedCollection, _ context: inout ShardContext
+    ) -> @Sendable (Mutation, inout Precomputed) -> Void {
+        let last = staged.entry.object.latestDot(of: context.settings.node)
+        let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
+        let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
+        return { [settings = context.settings] mutation, result in
+            var staged = staged
+            staged.record = nil
+            staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: result.nowMs)
+            guard let record = Self.record(of: staged) else { return }
+            (result.event, result.record) = ((dot, stamp), record)
+            result.rewrite(staged.entry.object, for: record, into: pages, settings)
+        }
     }
 
     /// The record of the staged writes; a patch if the collection is large. Nil if a page is
     /// corrupt.
     static func record(of staged: StagedObject) -> [UInt8]? {
+        if let record = staged.record { return record }
         let object = staged.entry.object
-        let changes =
-            staged.isBaseSpilled && object.cellCount > 1
-            ? CellChanges(worthKeepingFrom: staged.base, to: object) : nil
+        let changes: CellChanges? =
+            if !staged.isBaseSpilled || object.cellCount <= 1 {
+                nil
+            } else if staged.isRewritten {
+                CellChanges(from: staged.base, to: object, countMax: object.cellCount)
+            } else {
+                CellChanges(worthKeepingFrom: staged.base, to: object)
+            }
         let record =
             changes.map {
                 ObjectPatch.encode(outline: object.outline(), base: staged.base.context, $0)
@@ -84,7 +120,7 @@ extension ReplicaStore {
             && context.clock.accepts(staged.entry.object.latestStamp, context.now)
     }
 
-    /// Stores the staged object. Returns what `store` does.
+    /// Stores the staged object. Returns what `store` does, or the record that a worker has made.
     ///
     /// - Parameter record: the result of `record(of:)`, if known.
     mutating func commit(
@@ -96,12 +132,15 @@ extension ReplicaStore {
         cache.look(handle) { $0.object = staged.entry.object }
         if let expiring { noticeExpiry(of: expiring, mergedInto: handle, &context) }
         let whole = record.flatMap { ObjectPatch.isPatch($0) ? nil : $0 }
-        return store(handle: handle, given: whole, change: .event, &context)
+        let stored = store(handle: handle, given: whole, change: .event, &context)
+        if stored.isEmpty, cache[handle].spill == nil { cache[handle].object = staged.base }
+        return stored.isEmpty ? stored : staged.record ?? stored
     }
 
     /// - Parameter mayBeMerged: whether its record may be merged although this node has not.
     mutating func endStaging(_ staged: StagedObject, mayBeMerged: Bool) {
         if let index = stagedKeys.index(of: staged.entry.key) { stagedKeys.remove(at: index) }
+        if staged.isRewritten { copies.release(staged.entry.key) }
         if let expiry = staged.avertedExpiry, let dot = staged.lastDot,
             let handle = peek(expiry.key),
             withObject(handle, { $0.context.contains(dot) })
@@ -112,10 +151,11 @@ extension ReplicaStore {
     }
 }
 
-/// Writes to linearizable keys, which are stored once their log has committed them.
+/// Writes without a reservation: those of workers, and those to linearizable keys, which are stored
+/// once their log has committed them.
 extension ReplicaStore {
     /// - Parameter object: the key's state if that is ahead of the store.
-    mutating func copyForLog(_ handle: CacheHandle, as object: Object?) -> StagedObject {
+    mutating func privateCopy(of handle: CacheHandle, as object: Object?) -> StagedObject {
         withEntry(handle) { cached in
             let object = object.map { cached.spill?.paged?.rebased($0) ?? $0 }
             var entry = CacheEntry(key: cached.key, object: object ?? cached.object)

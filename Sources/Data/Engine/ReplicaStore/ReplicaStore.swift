@@ -133,10 +133,18 @@ struct ReplicaStore: Sendable {
         let stamp = nextStamp(handle: handle, &context)
         let dot: Dot
         var change = ObjectChange.other
+        var precomputed: [UInt8]?
         switch mutation {
         case .plain(let plain):
             change = .event
             dot = nextDot(handle: handle, seen: nil, &context)
+            if !context.precomputed.isEmpty,
+                let write = context.takePrecomputed(
+                    plain, dot: dot, on: cache[handle].object, cache[handle].key)
+            {
+                (cache[handle].object, precomputed) = write
+                break
+            }
             if injected(.setCoversNothing), case .assign(let value, _) = plain {
                 cache[handle].object.write(value, seen: Sighting(), dot: dot, stamp: stamp)
                 break
@@ -174,7 +182,7 @@ struct ReplicaStore: Sendable {
         prune(handle: handle, &context)
         var record = store(handle: handle, change: change, &context)
         if Object.isOutline(record: record.span) {
-            record = withObject(handle) { $0.encodedForPeer() }
+            record = precomputed ?? withObject(handle) { $0.encodedForPeer() }
         }
         context.work.noteStored(bytes: record.count)
         return (whole ?? record, dot)

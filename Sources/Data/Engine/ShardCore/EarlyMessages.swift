@@ -35,9 +35,7 @@ struct EarlyMessages: Sendable {
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
         _ context: inout ShardContext
     ) -> Bool {
-        guard header.epoch > context.routing.epoch, waiting.count < context.settings.parkedMax,
-            bytes < context.settings.parkedBytesMax
-        else { return false }
+        guard header.epoch > context.routing.epoch, hasRoom(context.settings) else { return false }
         switch message {
         case .forward(_, _, let arguments):
             // During a move, the sender may already know that this node coordinates the key.
@@ -53,11 +51,12 @@ struct EarlyMessages: Sendable {
             .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             return false
         }
-        append(
-            Waiting(
-                message: message, node: node, link: link, header: header,
-                deadlineNs: context.now.monotonicNs + Self.timeoutNs))
+        append(Waiting(message, from: node, link: link, header, context.now))
         return true
+    }
+
+    func hasRoom(_ settings: borrowing ShardSettings) -> Bool {
+        waiting.count < settings.parkedMax && bytes < settings.parkedBytesMax
     }
 
     mutating func append(_ one: Waiting) {
@@ -83,6 +82,18 @@ struct EarlyMessages: Sendable {
             guard case .refused(let id, _) = one.message else { return true }
             return refusals.insert(Refusal(node: one.node, id: id)).inserted
         }
+    }
+}
+
+extension EarlyMessages.Waiting {
+    /// A message that arrives now.
+    init(
+        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
+        _ now: Now
+    ) {
+        self.init(
+            message: message, node: node, link: link, header: header,
+            deadlineNs: now.monotonicNs + EarlyMessages.timeoutNs)
     }
 }
 

@@ -22,6 +22,7 @@ struct ShardContext: Sendable {
     var pacer = Pacer()
     var branchBudget = BranchBudget()
     var replySources = ReplySources()
+    var precomputed = PrecomputedResults()
     var effects: [ShardEffect] = []
     var notices = NoticeCount()
     /// Counts the passes of the event loop.

@@ -32,6 +32,9 @@ public struct ShardSettings: Sendable {
     public var replySizeMax = 64 << 20
     /// Of one write's record: a peer frame has 512 MiB, and carries other messages too.
     package var recordSizeMax = 500 << 20
+    /// A worker processes more bytes of elements, counted as for `collectionSizeMax`: about 4,000
+    /// short ones, which take some milliseconds.
+    package var loopSizeMax = 512 << 10
     /// A larger reply is streamed, in parts of about this size.
     package var replyPartSize = 512 << 10
     /// A collection with more cells is not stored in its head record.

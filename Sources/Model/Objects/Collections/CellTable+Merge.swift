@@ -52,6 +52,8 @@ extension CellTable {
                 other
             } else if isOfOtherFile(than: other), context.ordering(to: otherContext) == .after {
                 self
+            } else if other.isOneWrite(outside: context), otherContext.includes(context) {
+                other
             } else if other.count < count / 8, otherContext.includes(context) {
                 other.joinedCells(otherContext, superseding: self, context)
             } else if count < other.count / 8, context.includes(otherContext) {
@@ -73,6 +75,13 @@ extension CellTable {
             return false
         }
         return mine.id != theirs.id
+    }
+
+    /// Whether all of its pages come from one event that `context` lacks, as after a `RENAME`. An
+    /// event's timestamp is later than all that it has seen, so any other would be earlier.
+    private func isOneWrite(outside context: CausalContext) -> Bool {
+        cells.pages != nil && typeEntries.count == 1 && typeEntries[0].stamp == totals.earliestStamp
+            && !context.contains(typeEntries[0].dot)
     }
 
     private func joinedCells(

@@ -48,6 +48,23 @@ public struct ObjectPatch: Sendable {
         record.first == marker || Object.isOutline(record: record.span)
     }
 
+    /// The cells that a patch changes in its first type, without decoding them; 0 for a patch of
+    /// ranges and for any other record.
+    public static func changeCount(in record: [UInt8]) -> Int {
+        var reader = ByteReader(record)
+        do {
+            guard try reader.readByte() == marker else { return 0 }
+            _ = try reader.skipSized()
+            guard try reader.readByte() == 1 else { return 0 }
+            _ = try CausalContext(from: &reader)
+            guard try reader.readCount() > 0 else { return 0 }
+            try reader.skip(1)
+            return try reader.readCount()
+        } catch {
+            return 0
+        }
+    }
+
     /// Nil if `own` is too far behind.
     ///
     /// A patch of ranges needs the object that its sketch was made of.

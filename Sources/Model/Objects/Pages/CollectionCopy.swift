@@ -22,6 +22,12 @@ public struct CollectionCopy: Sendable {
         self.earlier = earlier?.folded ?? []
     }
 
+    /// One that was made at once.
+    public init(complete pages: PagedCollection) {
+        self.init(into: pages, reusing: nil)
+        stage = .done
+    }
+
     public var isComplete: Bool { stage == .done }
     /// Whether it has the snapshot, and now competes with the writers.
     public var isCatchingUp: Bool { stage == .changes }

@@ -1,7 +1,7 @@
 internal import Synchronization
 
 /// A value that several threads share. Workers read snapshots of a shard's collections, so the
-/// page cache is the one part of the core with a lock. No result depends on who gets it first.
+/// page cache has a lock. No result depends on who gets it first.
 package final class Locked<Value: Sendable>: Sendable {
     private let value: Mutex<Value>
 

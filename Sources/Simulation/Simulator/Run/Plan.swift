@@ -229,6 +229,7 @@ struct Plan {
         if apart.oneIn(2) { options.bounds.guessesWildly = true }
         if apart.oneIn(3) { options.bounds.refinesTrees = true }
         options.bounds.inlineCells = [1, 1, 2, 4, 32].randomElement(using: &apart)
+        if options.bounds.inlineCells == 2 { options.bounds.loopBytes = 256 }
     }
 
     mutating func drawPurgeRest(_ random: inout SeededRandom) {

@@ -48,7 +48,7 @@ extension Coordination {
                 of: subject, for: command.sequence, nowNs: context.now.monotonicNs)
             let partition = context.routing.partition(of: request.key)
             let pending = logs.all[partition.index].state?.pending[request.key]
-            var staged = store.copyForLog(handle, as: pending?.object)
+            var staged = store.privateCopy(of: handle, as: pending?.object)
             logs.stage(.probe, in: &staged, nowMs: nowMs, &context)
             let index = logs.log(staged, partition, &store, &context) ?? 0
             hold(.ok, to: probe, until: index, isWrite: true, partition, &context)

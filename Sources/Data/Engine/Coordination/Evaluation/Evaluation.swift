@@ -101,7 +101,13 @@ enum Evaluator {
             if request.mayStream, let handle = beginStreaming(request, input, &context) {
                 return .reply(handle, isFound: true)
             }
-            let outcome = request.operation.evaluate(input)
+            let precomputed =
+                context.precomputed.isEmpty
+                ? nil
+                : context.precomputed.outcome(
+                    of: request.operation, on: shown?.object ?? cached.object, cached.key,
+                    nowMs: input.nowMs)
+            let outcome = precomputed ?? request.operation.evaluate(input)
             guard let mutation = outcome.mutation,
                 !outcome.isRedundant || mayMissWrites(request, &context)
             else {

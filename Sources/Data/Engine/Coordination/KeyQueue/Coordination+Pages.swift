@@ -26,13 +26,18 @@ struct PagePrefetches: Sendable {
 /// Once one has had to come from the disk, a worker first runs each command on a snapshot. That has
 /// no effect except to bring exactly the pages that it needs into the cache.
 extension Coordination {
-    /// Whether the command must wait for a prefetch, or for the repair of a corrupt page.
+    /// Whether the command must wait for a worker, or for the repair of a corrupt page.
     @inline(__always)
     mutating func awaitsPages(
         _ command: PendingCommand, _ handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
         if store.isCorrupt(handle) { return true }
+        if !precomputations.isEmpty || command.request.operation.mayProcessMuch,
+            awaitsPrecomputation(command, handle, &store, &context)
+        {
+            return true
+        }
         guard store.arePagesCold(context.now) else { return false }
         prefetchPages(for: command, handle, &store, &context)
         return prefetches.pending.contains(command.sequence)

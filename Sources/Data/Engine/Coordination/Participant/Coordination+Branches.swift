@@ -93,6 +93,7 @@ extension Coordination {
         guard let step = request.operation.transactionStep,
             let index = branches.index(of: request.key, step.id)
         else { return false }
+        if defers(step, request, branch: index, &store, &context) { return true }
         switch step.kind {
         case .begin, .commit: return false
         case .commitTogether(let keys): commitTogether(keys, of: step.id, request, &store, &context)

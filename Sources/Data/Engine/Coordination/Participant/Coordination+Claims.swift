@@ -91,7 +91,9 @@ extension Coordination {
         guard context.routing.featureLevel >= .intents, command.request.locking != .exempt else {
             return false
         }
-        let isHeld = intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
+        let isHeld =
+            intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
+            || isPrecomputing(key)
         guard case .peer = command.request.origin else {
             guard isHeld, command.request.consistency.timeoutMs < Self.waitMsMax else {
                 return false

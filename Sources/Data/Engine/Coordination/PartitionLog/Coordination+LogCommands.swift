@@ -189,7 +189,8 @@ extension Coordination {
             dropLate(request.origin, &context)
             return .done
         }
-        var (staged, last) = (store.copyForLog(handle, as: pending?.object), pending?.index ?? 0)
+        var staged = store.privateCopy(of: handle, as: pending?.object)
+        var last = pending?.index ?? 0
         let counterMax = max(logs.counter, (context.now.wallMs + Self.counterLeadMsMax) * 1000)
         guard staged.base.context.highestCounter(of: .log) <= counterMax else {
             respond(to: request.origin, CoordinationError.counterForged, &context)
@@ -209,7 +210,7 @@ extension Coordination {
                 return .wait(.retry)
             }
             last = entry
-            staged = store.copyForLog(handle, as: staged.entry.object)
+            staged = store.privateCopy(of: handle, as: staged.entry.object)
         }
         if request.locking == .claims {
             beginLock(command, staged, after: last, partition, &context)

@@ -21,11 +21,24 @@ extension Coordination {
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        if !precomputations.isEmpty,
+            holdsBack(.init(message, from: node, link: link, header, context.now), &store, &context)
+        {
+            return
+        }
         if case .write(
             let id, let key, let wantsDurability, let record, let timeoutMs, let wantsUncovered,
             let usesReserve) =
             message
         {
+            // No changed cell takes less than a 32nd of its counted size.
+            if record.count > context.settings.loopSizeMax / 32,
+                precomputes(
+                    record, of: ObjectKey(key),
+                    .init(message, from: node, link: link, header, context.now), &store, &context)
+            {
+                return
+            }
             // What lies beside the write here may have been purged long ago.
             let reports =
                 wantsUncovered

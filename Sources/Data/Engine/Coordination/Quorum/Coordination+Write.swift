@@ -147,6 +147,7 @@ extension Coordination {
 
     /// More batches are written or durable, so this node's own copies count.
     mutating func noteStored(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        if !precomputations.isEmpty { storePrecomputed(&store, &context) }
         if !logs.all.isEmpty { noteLogsStored(&store, &context) }
         while let (id, isDurable) = writes.localWrites.popSafe(
             written: context.batches.written, durable: context.batches.durable)

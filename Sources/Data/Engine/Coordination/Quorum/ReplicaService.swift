@@ -14,7 +14,15 @@ enum ReplicaService {
         _ write: StoreWaiters.PeerWrite, handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        switch store.receive(write.record, from: write.node, for: handle) {
+        let precomputed =
+            context.precomputed.isEmpty
+            ? nil
+            : context.precomputed.takeObject(
+                of: write.record, on: store.withEntry(handle) { $0.key })
+        let received =
+            precomputed.map { ReplicaStore.Received.delta(Delta(head: $0, headRecord: nil)) }
+            ?? store.receive(write.record, from: write.node, for: handle)
+        switch received {
         case .incomplete: return false
         case .delta(let delta): merge(delta, of: write, handle: handle, &store, &context)
         case .corrupt:

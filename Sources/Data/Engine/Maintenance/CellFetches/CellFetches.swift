@@ -119,10 +119,7 @@ struct CellFetches: MaintenanceJob {
         context.pacer.spend(record.count)
         switch fetch.stage {
         case .query(let own, let hasSketch):
-            let delta =
-                ObjectPatch.isPatch(record)
-                ? (try? ObjectPatch(decoding: record)).flatMap { Delta($0, completedWith: own) }
-                : (try? Object(decoding: record)).map { Delta(head: $0, headRecord: record) }
+            let delta = Delta(decoding: record, completedWith: own)
             if delta == nil, !hasSketch {
                 fetch.stage = .query(own: own, hasSketch: true)
             } else if delta == nil, Object.isOutline(record: record.span), !own.isCorrupt,

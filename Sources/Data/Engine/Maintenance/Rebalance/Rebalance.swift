@@ -151,7 +151,8 @@ struct Rebalance: MaintenanceJob {
         case .packed(let token, let chunk, let next):
             source.finish(token, chunk, next: next, &context)
         case .loaded(let token, let tally): incoming.finishIngest(token, tally, &store, &context)
-        case .assembled, .prefetched, .copyStep: fatalError("a load has been reported to a stream")
+        case .assembled, .prefetched, .copyStep, .precomputed, .released:
+            fatalError("a load has been reported to a stream")
         }
     }
 

@@ -40,6 +40,27 @@ struct CollectionCopies: Sendable {
         incoming.first { $0.copy.isComplete && $0.copy.pages.holds(object) }?.copy.pages
     }
 
+    /// Sets when the copy that holds `object` is dropped; false if there is none.
+    ///
+    /// - Parameter untilNs: .max keeps it until `release`.
+    @discardableResult
+    mutating func keep(holding object: Object, untilNs: UInt64) -> Bool {
+        guard let index = incoming.firstIndex(where: { $0.copy.pages.holds(object) }) else {
+            return false
+        }
+        incoming[index].untilNs = untilNs
+        return true
+    }
+
+    mutating func release(_ key: ObjectKey) {
+        for index in incoming.indices
+        where incoming[index].key == key && incoming[index].localSource == nil
+            && incoming[index].untilNs == .max
+        {
+            incoming[index].untilNs = 0
+        }
+    }
+
     /// Whether no earlier copy of the key is arriving from another replica.
     func isFirst(_ generation: UInt64, of key: ObjectKey) -> Bool {
         incoming.first { $0.key == key && $0.localSource == nil && !$0.copy.isComplete }?.generation
@@ -117,6 +138,33 @@ extension ReplicaStore {
             context.deleteCells(under: dropped.copy.pages.prefix)
             copies.remove(dropped.copy.pages, &context)
         }
+    }
+
+    // MARK: Pages from workers
+
+    /// A new generation of the key; nil if collections are not paged.
+    mutating func emptyPages(of key: ObjectKey, _ context: borrowing ShardContext)
+        -> PagedCollection?
+    {
+        guard let pages, context.usesPages else { return nil }
+        let (generation, prefix) = nextGeneration(of: key, context)
+        return PagedCollection(generation: generation, prefix: prefix, pages)
+    }
+
+    /// Takes a worker's pages as a complete copy, whose records the caller then stores. Returns
+    /// false without room.
+    mutating func addCopy(
+        _ filled: PagedCollection, of key: ObjectKey, _ context: inout ShardContext
+    ) -> Bool {
+        guard context.routing.holds(key), !context.isSpaceLow,
+            copies.incoming.count < CollectionCopies.countMax / 2
+        else { return false }
+        let nowNs = context.now.monotonicNs
+        copies.add(
+            .init(
+                key: key, copy: CollectionCopy(complete: filled), startedNs: nowNs,
+                untilNs: nowNs + CollectionCopies.idleNs), &context)
+        return true
     }
 
     // MARK: Converting cell records

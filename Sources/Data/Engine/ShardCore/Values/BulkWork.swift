@@ -26,6 +26,9 @@ public enum BulkResult: Sendable {
     /// The pages that a command will need are in the cache.
     case prefetched(command: UInt64)
     indirect case copyStep(CopyStep)
+    indirect case precomputed(Precomputed)
+    /// Memory was freed.
+    case released
 }
 
 /// One step of sending a collection to another replica.
