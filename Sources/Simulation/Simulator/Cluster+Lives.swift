@@ -131,6 +131,7 @@ extension Cluster {
     private func recover(_ index: Int, _ topology: Topology) {
         // Recovery writes what it found in the log to table files, and syncs those.
         _ = self[index].disk.sync(.max)
+        self[index].disk.dropUnfinishedCopies()
         guard self[index].disk.finishFlush(topology.partitioning) else { return }
         for shard in 0..<shardCount(index) {
             observer?(
@@ -318,6 +319,8 @@ extension ClusterOptions.Bounds {
             settings.pageLimits.residentSizeMax = inlineCells << 11
             settings.pageLimits.stepSize = inlineCells << 6
         }
+        if let bytes = recordBytes { settings.recordSizeMax = bytes }
+        if let bytes = loopBytes { settings.loopSizeMax = bytes }
         if let count = endings { settings.endingsMax = count }
         if let bytes = heavyWork {
             settings.heavyWork.sizeMin = 0

@@ -122,7 +122,7 @@ struct ReplicaStore: Sendable {
     // MARK: Writing
 
     /// Applies a local write under a new dot, and stores it. Returns the dot and the record for the
-    /// other replicas, which is empty if a corrupt page has prevented the write.
+    /// other replicas, which is empty if a corrupt page or its size has prevented the write.
     mutating func apply(
         _ mutation: ObjectMutation, to handle: CacheHandle, mayRetire: Bool = false,
         _ context: inout ShardContext
@@ -133,10 +133,18 @@ struct ReplicaStore: Sendable {
         let stamp = nextStamp(handle: handle, &context)
         let dot: Dot
         var change = ObjectChange.other
+        var precomputed: [UInt8]?
         switch mutation {
         case .plain(let plain):
             change = .event
             dot = nextDot(handle: handle, seen: nil, &context)
+            if !context.precomputed.isEmpty,
+                let write = context.takePrecomputed(
+                    plain, dot: dot, on: cache[handle].object, cache[handle].key)
+            {
+                (cache[handle].object, precomputed) = write
+                break
+            }
             if injected(.setCoversNothing), case .assign(let value, _) = plain {
                 cache[handle].object.write(value, seen: Sighting(), dot: dot, stamp: stamp)
                 break
@@ -174,7 +182,7 @@ struct ReplicaStore: Sendable {
         prune(handle: handle, &context)
         var record = store(handle: handle, change: change, &context)
         if Object.isOutline(record: record.span) {
-            record = withObject(handle) { $0.encodedForPeer() }
+            record = precomputed ?? withObject(handle) { $0.encodedForPeer() }
         }
         context.work.noteStored(bytes: record.count)
         return (whole ?? record, dot)
@@ -213,7 +221,7 @@ struct ReplicaStore: Sendable {
     }
 
     /// Adds the object to the open batch. Returns its patch if it has one, or else its head record.
-    /// Returns nothing, and undoes the change, if a page is corrupt.
+    /// Returns nothing, and undoes the change, if `storeCells` fails.
     ///
     /// - Parameter given: the encoded object, if known.
     @discardableResult

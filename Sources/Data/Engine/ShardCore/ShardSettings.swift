@@ -30,6 +30,11 @@ public struct ShardSettings: Sendable {
     public var collectionSizeMax = 320 << 20
     /// The most bytes that the strings of one reply may have.
     public var replySizeMax = 64 << 20
+    /// Of one write's record: a peer frame has 512 MiB, and carries other messages too.
+    package var recordSizeMax = 500 << 20
+    /// A worker processes more bytes of elements, counted as for `collectionSizeMax`: about 4,000
+    /// short ones, which take some milliseconds.
+    package var loopSizeMax = 512 << 10
     /// A larger reply is streamed, in parts of about this size.
     package var replyPartSize = 512 << 10
     /// A collection with more cells is not stored in its head record.

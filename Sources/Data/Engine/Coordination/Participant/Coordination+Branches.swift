@@ -93,6 +93,7 @@ extension Coordination {
         guard let step = request.operation.transactionStep,
             let index = branches.index(of: request.key, step.id)
         else { return false }
+        if defers(step, request, branch: index, &store, &context) { return true }
         switch step.kind {
         case .begin, .commit: return false
         case .commitTogether(let keys): commitTogether(keys, of: step.id, request, &store, &context)
@@ -142,6 +143,9 @@ extension Coordination {
             }
         guard known != nil || index != nil && store.isUndisturbed(request.key) else {
             return respond(to: request.origin, TransactionStep.lost, &context)
+        }
+        if known == nil, let index, let refusal = branches[at: index].refusalByRecordSize(context) {
+            return respond(to: request.origin, refusal, &context)
         }
         let unreached = context.routing.unreachedPlaces(of: replicas)
         let needs =

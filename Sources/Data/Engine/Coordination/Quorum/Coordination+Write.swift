@@ -36,7 +36,10 @@ extension Coordination {
             : store.apply(mutation, to: handle, mayRetire: mayRetire, &context)
         guard !record.isEmpty else {
             context.counters.writes -= 1
-            return respond(to: command.request.origin, CoordinationError.unreadable, &context)
+            let error =
+                store.isCorrupt(handle)
+                ? CoordinationError.unreadable : CoordinationError.recordTooLarge(context.settings)
+            return respond(to: command.request.origin, error, &context)
         }
         var reply = reply
         if case .dynamo(_, let seen) = mutation {
@@ -144,6 +147,7 @@ extension Coordination {
 
     /// More batches are written or durable, so this node's own copies count.
     mutating func noteStored(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        if !precomputations.isEmpty { storePrecomputed(&store, &context) }
         if !logs.all.isEmpty { noteLogsStored(&store, &context) }
         while let (id, isDurable) = writes.localWrites.popSafe(
             written: context.batches.written, durable: context.batches.durable)

@@ -25,7 +25,7 @@ extension ReplicaStore {
     ///
     /// - Returns: the head record, nil if the object is stored inline; and the patch for replicas
     ///   that held the previous version, nil if they need the whole object. Nil if a page is
-    ///   corrupt: the entry then has its stored object again.
+    ///   corrupt, or the patch too large to send: the entry then has its stored object again.
     @inline(never)
     mutating func storeCells(
         handle: CacheHandle, _ change: ObjectChange, _ context: inout ShardContext
@@ -67,6 +67,12 @@ extension ReplicaStore {
             if let old = exchange(&spill, with: new) { deleteCells(of: old, &context) }
             return (new.outline, nil)
         }
+        // A cell takes at least two bytes for its lengths.
+        if changes.size + 2 * changes.count > context.settings.recordSizeMax, case .event = change,
+            context.routing.replicas(of: key).holders > 1
+        {
+            return nil
+        }
         var writes = PageWrites(batch: context.batches.open)
         guard spill?.paged?.store(object, changes, into: &writes) != false else { return nil }
         if injected(.keepsRemovedCells), count < old.cellCount { writes = PageWrites(batch: 0) }
@@ -99,7 +105,7 @@ extension ReplicaStore {
             guard let changes = CellChanges(from: copy.object, to: object),
                 copy.store(object, changes, into: &writes)
             else { return nil }
-            copies.incoming.removeAll { $0.generation == copy.generation }
+            copies.remove(copy, &context)
             return Spill(copy)
         }
         let (generation, prefix) = nextGeneration(of: key, context)

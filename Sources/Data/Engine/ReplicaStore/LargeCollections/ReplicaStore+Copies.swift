@@ -25,8 +25,40 @@ struct CollectionCopies: Sendable {
     var incoming: [Incoming] = []
     var outgoing: [(copy: UInt64, source: CopySource, untilNs: UInt64)] = []
 
+    mutating func add(_ new: Incoming, _ context: inout ShardContext) {
+        incoming.append(new)
+        context.write(.put(.meta, key: CopyMarker.key(of: new.copy.pages.prefix), value: []))
+    }
+
+    /// Call in the batch that deletes its pages or stores their head.
+    mutating func remove(_ pages: PagedCollection, _ context: inout ShardContext) {
+        incoming.removeAll { $0.generation == pages.generation }
+        context.write(.delete(.meta, key: CopyMarker.key(of: pages.prefix)))
+    }
+
     func complete(holding object: Object) -> PagedCollection? {
         incoming.first { $0.copy.isComplete && $0.copy.pages.holds(object) }?.copy.pages
+    }
+
+    /// Sets when the copy that holds `object` is dropped; false if there is none.
+    ///
+    /// - Parameter untilNs: .max keeps it until `release`.
+    @discardableResult
+    mutating func keep(holding object: Object, untilNs: UInt64) -> Bool {
+        guard let index = incoming.firstIndex(where: { $0.copy.pages.holds(object) }) else {
+            return false
+        }
+        incoming[index].untilNs = untilNs
+        return true
+    }
+
+    mutating func release(_ key: ObjectKey) {
+        for index in incoming.indices
+        where incoming[index].key == key && incoming[index].localSource == nil
+            && incoming[index].untilNs == .max
+        {
+            incoming[index].untilNs = 0
+        }
     }
 
     /// Whether no earlier copy of the key is arriving from another replica.
@@ -54,7 +86,7 @@ extension ReplicaStore {
         else { return nil }
         var earlier = copies.incoming.last { $0.key == key && $0.copy.isComplete }?.copy.pages
         if let handle = peek(key) {
-            // A crash during an earlier copy has left its pages behind.
+            // A salvaged directory may have pages without a `CopyMarker`.
             deleteCells(of: key, except: cache[handle].spill?.prefix, &context)
             earlier = cache[handle].spill?.paged
         }
@@ -63,8 +95,9 @@ extension ReplicaStore {
             into: PagedCollection(generation: generation, prefix: prefix, pages),
             reusing: earlier ?? suspects.remains(of: key))
         let nowNs = context.now.monotonicNs
-        copies.incoming.append(
-            .init(key: key, copy: copy, startedNs: nowNs, untilNs: nowNs + CollectionCopies.idleNs))
+        copies.add(
+            .init(key: key, copy: copy, startedNs: nowNs, untilNs: nowNs + CollectionCopies.idleNs),
+            &context)
         return generation
     }
 
@@ -103,8 +136,35 @@ extension ReplicaStore {
         for dropped in copies.incoming where isDropped(dropped) {
             dropped.copy.pages.markCorrupt()
             context.deleteCells(under: dropped.copy.pages.prefix)
+            copies.remove(dropped.copy.pages, &context)
         }
-        copies.incoming.removeAll(where: isDropped)
+    }
+
+    // MARK: Pages from workers
+
+    /// A new generation of the key; nil if collections are not paged.
+    mutating func emptyPages(of key: ObjectKey, _ context: borrowing ShardContext)
+        -> PagedCollection?
+    {
+        guard let pages, context.usesPages else { return nil }
+        let (generation, prefix) = nextGeneration(of: key, context)
+        return PagedCollection(generation: generation, prefix: prefix, pages)
+    }
+
+    /// Takes a worker's pages as a complete copy, whose records the caller then stores. Returns
+    /// false without room.
+    mutating func addCopy(
+        _ filled: PagedCollection, of key: ObjectKey, _ context: inout ShardContext
+    ) -> Bool {
+        guard context.routing.holds(key), !context.isSpaceLow,
+            copies.incoming.count < CollectionCopies.countMax / 2
+        else { return false }
+        let nowNs = context.now.monotonicNs
+        copies.add(
+            .init(
+                key: key, copy: CollectionCopy(complete: filled), startedNs: nowNs,
+                untilNs: nowNs + CollectionCopies.idleNs), &context)
+        return true
     }
 
     // MARK: Converting cell records
@@ -118,10 +178,11 @@ extension ReplicaStore {
         else { return }
         let (generation, prefix) = nextGeneration(of: key, context)
         let empty = PagedCollection(generation: generation, prefix: prefix, pages)
-        copies.incoming.append(
+        copies.add(
             .init(
                 key: key, copy: CollectionCopy(into: empty, reusing: nil),
-                localSource: CopySource(object, pages.limits), startedNs: 0, untilNs: .max))
+                localSource: CopySource(object, pages.limits), startedNs: 0, untilNs: .max),
+            &context)
     }
 
     /// Takes one step of one conversion, and drops idle copies. Called every tick.
