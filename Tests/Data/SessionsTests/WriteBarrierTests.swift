@@ -1,5 +1,6 @@
 import MartletEngine
 import MartletEssentials
+import MartletMembership
 import Testing
 
 @testable import MartletSessions
