@@ -54,7 +54,10 @@ import Testing
         // The destination is new, a large collection, and then a tombstone.
         for (prefix, before) in [("first", "PING"), ("second", "PING"), ("third", "DEL to")] {
             try nodes.ask("\(before); SADD from \(members(prefix)); PEXPIRE from 900000")
-            let used = try uses(nodes) { #expect(try nodes.ask("RENAME from to") == .ok) }
+            let used = try uses(nodes) {
+                let reply = try nodes.ask("RENAME from to")
+                #expect(reply == .ok)
+            }
             #expect(used.allSatisfy { $0 > 0 } && used.reduce(0, +) == count + 1, "\(used)")
             try expectStored("to", cells: 60, nodes)
             #expect(try nodes.ask("SISMEMBER to \(prefix)59", at: count) == .integer(1))
