@@ -2,6 +2,7 @@ import MartletCommands
 import MartletEssentials
 import MartletInjection
 import MartletMembership
+import MartletObjects
 import MartletPlacement
 import MartletRESP
 import MartletRecords
