@@ -30,7 +30,7 @@ extension RocksDBHandles {
     private static func openLeniently<Result>(
         _ options: StorageOptions, isReadOnly: Bool, _ body: (OpaquePointer) -> Result
     ) throws(StorageError) -> Result {
-        let cache: OpaquePointer = unsafe rocksdb_cache_create_lru(options.blockCacheBytes)
+        let cache = unsafe RocksDBOptions.makeCache(options)
         defer { unsafe rocksdb_cache_destroy(cache) }
         let all = unsafe RocksDBOptions(options, cache: cache, isLenient: true)
         let (database, families) = unsafe try open(

@@ -23,7 +23,7 @@ internal import MartletRecords
 
     init(_ options: StorageOptions, compacts: Bool) throws(StorageError) {
         try Self.checkFamilies(options.directory)
-        unsafe cache = rocksdb_cache_create_lru(options.blockCacheBytes)
+        unsafe cache = RocksDBOptions.makeCache(options)
         let all = unsafe RocksDBOptions(options, cache: cache, compacts: compacts)
         unsafe events = martlet_events_create()
         unsafe martlet_events_survive_damage(events, UnsafeMutableRawPointer(all.database))
@@ -100,7 +100,7 @@ extension RocksDBHandles {
     /// The oldest file of the log that the database has not written to tables. Reads the whole log;
     /// changes nothing.
     static func oldestLogNeeded(_ options: StorageOptions) throws(StorageError) -> UInt64 {
-        let cache: OpaquePointer = unsafe rocksdb_cache_create_lru(options.blockCacheBytes)
+        let cache = unsafe RocksDBOptions.makeCache(options)
         defer { unsafe rocksdb_cache_destroy(cache) }
         let all = unsafe RocksDBOptions(options, cache: cache)
         let (database, families) = unsafe try open(

@@ -88,6 +88,23 @@ internal import MartletRecords
         memtablesPerFlush * memtableBytes(options, .objects)
     }
 
+    /// The size of the tables below level 0. A read that misses the cache reads a whole index.
+    static func fileBytes(_ options: StorageOptions) -> Int {
+        min(max(level0FileBytes(options), 4 << 20), 256 << 20)
+    }
+
+    /// A table's index and filter can each take a twentieth of its size. They must fit in one shard
+    /// of the block cache, or every read loads them again. RocksDB's default shards are too small.
+    static func makeCache(_ options: StorageOptions) -> OpaquePointer {
+        let shards = min(max(4 * options.blockCacheBytes / fileBytes(options), 1), 64)
+        let wanted: OpaquePointer = unsafe rocksdb_lru_cache_options_create()
+        defer { unsafe rocksdb_lru_cache_options_destroy(wanted) }
+        unsafe rocksdb_lru_cache_options_set_capacity(wanted, options.blockCacheBytes)
+        unsafe rocksdb_lru_cache_options_set_num_shard_bits(
+            wanted, Int32(Int.bitWidth - 1 - shards.leadingZeroBitCount))
+        return unsafe rocksdb_cache_create_lru_opts(wanted)
+    }
+
     /// The size of the level that level 0 is merged into: as large as the level 0 that goes there,
     /// so that a merge costs no more than it gains.
     static func levelBaseBytes(_ options: StorageOptions) -> Int {
@@ -178,8 +195,7 @@ internal import MartletRecords
         unsafe rocksdb_options_set_compaction_style(all, Int32(rocksdb_level_compaction))
         unsafe rocksdb_options_set_level_compaction_dynamic_level_bytes(all, 1)
         unsafe rocksdb_options_set_max_bytes_for_level_base(all, UInt64(levelBaseBytes(options)))
-        unsafe rocksdb_options_set_target_file_size_base(
-            all, UInt64(max(level0FileBytes(options), 4 << 20)))
+        unsafe rocksdb_options_set_target_file_size_base(all, UInt64(fileBytes(options)))
         unsafe rocksdb_options_set_max_compaction_bytes(all, UInt64(compactionBytesMax(options)))
         unsafe rocksdb_options_set_level0_file_num_compaction_trigger(
             all, Int32(level0CompactionFiles))

@@ -25,7 +25,7 @@ struct TableFile {
 
     /// Takes the table out of the list of those that the database consists of.
     func forget(in options: StorageOptions) throws(StorageError) {
-        let cache: OpaquePointer = unsafe rocksdb_cache_create_lru(options.blockCacheBytes)
+        let cache = unsafe RocksDBOptions.makeCache(options)
         defer { unsafe rocksdb_cache_destroy(cache) }
         let all = unsafe RocksDBOptions(options, cache: cache, isLenient: true)
         let defect = unsafe martlet_table_forget(
