@@ -60,7 +60,9 @@ import Testing
         }
     }
 
-    @Test func `a replica that returns after the decision is gone gets the write by repair`() throws
+    @Test(arguments: [Int64(0), 70_000])
+    func `a replica that returns after the decision is gone gets the write by repair`(skewMs: Int64)
+        throws
     {
         let test = try SessionCluster()
         try test.ask("MSET a 10 b 10")
@@ -76,9 +78,12 @@ import Testing
         try #require(!test.cluster[3].disk.intents.isEmpty)
         #expect(try test.replies(call).last == .array([.integer(7), .integer(13)]))
         test.cluster.wait(ms: 3000)
+        test.cluster[3].skewMs = skewMs
         test.cluster.start(3)
         test.cluster.wait(ms: 3000)
         #expect(test.cluster[3].disk.intents.isEmpty)
+        test.cluster[3].skewMs = 0
+        test.cluster.wait(ms: 3000)
         #expect(try test.ask("INCR a", at: 3) == .integer(8))
         #expect(try test.ask("MGET a b", at: 3).strings == ["8", "13"])
     }

@@ -109,6 +109,12 @@ public struct Request: Sendable {
         return TransactionClaim(id: step.id, leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait)
     }
 
+    /// Whether it decides a transaction, or stores one of its writes.
+    var isRecoveryStep: Bool {
+        if case .commit = operation.transactionStep?.kind { return true }
+        return operation.alwaysLocks
+    }
+
     /// Only a client's own node forwards its commands, so that none travels in circles.
     var mayBeForwarded: Bool {
         switch origin {

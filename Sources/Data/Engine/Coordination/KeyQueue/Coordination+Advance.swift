@@ -196,7 +196,16 @@ extension Coordination {
             refuse(command.request, CoordinationError.unverified, .unreadable, &context)
             return .done
         }
-        guard clockJudgement == .sound else { return refuseForClock(command.request, &context) }
+        guard clockJudgement == .sound else {
+            // This replica's intents block their keys until it has recovered them.
+            if command.request.mayBeForwarded, command.request.isRecoveryStep,
+                !branches.contains(command.request.key),
+                context.routing.canReachPrimary(of: replicas)
+            {
+                return .forward
+            }
+            return refuseForClock(command.request, &context)
+        }
         if startupLinks.isWaiting,
             startupLinks.delays(command, replicas, nowNs: context.now.monotonicNs)
         {
