@@ -132,8 +132,9 @@ enum Mistake: Sendable {
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
             .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
-            .reordersGroups, .trustsUnreadableArbiter:
+            .reordersGroups:
             [.transfers]
+        case .trustsUnreadableArbiter: [.registers, .queues]
         case .readsYoungValues: [.strings]
         case .cutsDuringCommits: [.transfers, .pairs]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waiters]

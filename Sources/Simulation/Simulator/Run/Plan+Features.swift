@@ -78,13 +78,17 @@ extension Plan {
         keyspaces = KeyspacePlan(seed: options.seed, replicas: min(options.n, options.nodes))
     }
 
-    /// Partitions move, nodes crash one at a time, or nothing happens.
+    /// Partitions move, nodes crash one at a time, or at most one node is unverified.
     private mutating func drawRaces(mayCrash: Bool, _ random: inout SeededRandom) {
         (healthySteps, steps, faults) = (400, 0, [])
         workloads?.modes = [.ordered]
         workloads?.isRoomy = true
         wishes?.removeAll { $0 == .lose }
-        guard mayCrash, !movesPartitions, random.oneIn(2) else { return }
+        guard mayCrash, !movesPartitions else { return }
+        guard random.oneIn(2) else {
+            startsUnverified = min(options.nodes, options.n) >= 3
+            return
+        }
         (healthySteps, crashSteps) = (20, 700)
         (options.nodes, options.n) = random.oneIn(5) ? (1, 1) : (max(options.nodes, 3), 3)
     }

@@ -47,6 +47,8 @@ struct Plan {
     var healthySteps = 0
     /// The steps after those, in which one node at a time crashes.
     var crashSteps = 0
+    /// Whether the first node, the arbiter of its keys, is unverified when the clients begin.
+    var startsUnverified = false
     /// Whether a clock's error also escapes the cluster clock.
     var hidesSkew = false
     /// Whether the sessions' workloads are the only clients.

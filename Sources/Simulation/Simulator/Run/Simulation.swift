@@ -113,6 +113,12 @@ final class Simulation {
         if plan.workloads?.isRoomy == true, random.oneIn(2) {
             for node in cluster.nodes { node.skewMs = Int64.random(in: -500...500, using: &random) }
         }
+        if plan.startsUnverified {
+            cluster.stop(1)
+            cluster.putBack(1, to: cluster[1].disk)
+            cluster.start(1)
+            cluster.wait(ms: 100)
+        }
         for _ in 0..<plan.healthySteps where !isBroken { healthyStep() }
         crashOneAtATime()
         let firstFaultNs = cluster.timeNs
