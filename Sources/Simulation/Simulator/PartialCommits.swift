@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletCommands
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
@@ -29,12 +30,12 @@ struct PartialCommits {
     mutating func next() -> Commit? {
         noteIntents()
         let nodes = writes.map(node(with:))
+        let unwritten = writes.indices.filter { nodes[$0] == nil }.map { writes[$0] }
         for (index, write) in writes.enumerated() where !write.isReported {
-            guard let node = nodes[index],
-                let other = zip(writes, nodes).first(where: { $0.id == write.id && $1 == nil })
+            guard let node = nodes[index], let other = unwritten.first(where: { $0.id == write.id })
             else { continue }
             writes[index].isReported = true
-            return (write.key, node, other.0.key)
+            return (write.key, node, other.key)
         }
         return nil
     }

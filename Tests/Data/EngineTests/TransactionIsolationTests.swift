@@ -1,6 +1,7 @@
 import MartletCommands
 import MartletEssentials
 import MartletMembership
+import MartletObjects
 import MartletPlacement
 import MartletRESP
 import MartletRecords
