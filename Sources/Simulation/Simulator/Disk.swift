@@ -150,6 +150,7 @@ struct Disk {
 
     /// - Precondition: all is synced.
     mutating func dropUnfinishedCopies() {
+        invariant(unsynced.isEmpty, "a start finds what is not on the disk")
         let markers = scan(.meta, from: CopyMarker.keysStart, to: CopyMarker.keysEnd, .unlimited)
         for marker in markers.records {
             for change in CopyMarker.cleanup(of: marker.key, read: { written[.objects][$0] }) {

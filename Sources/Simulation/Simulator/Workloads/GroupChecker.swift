@@ -69,8 +69,7 @@ struct GroupChecker {
             scene.health.isolatedUntilNs < .max
         else { return nil }
         guard plan.options.featureLevel >= .intents else { return .tornBeforeIntents }
-        guard plan.workloads?.isStrict == true else { return .tornByFaults }
-        return nil
+        return plan.workloads?.isStrict == true && group.mode == .ordered ? nil : .tornByFaults
     }
 
     /// Whoever reads all accounts at once finds their sum unchanged, and so it is in the end.
