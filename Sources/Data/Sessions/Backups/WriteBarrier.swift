@@ -65,7 +65,7 @@ final class WriteBarrier {
     /// Why a member that is running outside the cut may have spoiled it.
     ///
     /// A paused node's prepared writes prove nothing. They are late copies of finished
-    /// transactions, or belong to new ones, since that node may be released before this one.
+    /// transactions, or belong to new ones, because members are released in any order.
     private func check(_ request: CutRequest) -> String? {
         let state = desk.host.cutState
         func hasChanged(_ counts: (CutState) -> [NodeNumber: Int], except: [NodeNumber]) -> Bool {

@@ -99,7 +99,7 @@ extension NodeFacts {
         }
     }
 
-    /// Deletes the pages of the collections that the last run was still copying.
+    /// Deletes the pages of unfinished copies of collections. Runs at startup.
     func dropUnfinishedCopies() throws(StorageError) {
         let markers = try records(in: .meta, from: CopyMarker.keysStart, to: CopyMarker.keysEnd)
         guard !markers.isEmpty else { return }

@@ -13,8 +13,8 @@ struct SingleCrashes {
 
     var isNodeDown: Bool { down != nil }
 
-    /// A node that has yet to learn the cluster's time refuses commands and can recover no
-    /// transaction, so it still counts as the one that is down. So does an unverified one.
+    /// A node that has yet to learn the cluster's time refuses commands, so it still counts as the
+    /// one that is down. So does an unverified one.
     private static func areAllServing(_ cluster: Cluster) -> Bool {
         cluster.members.allSatisfy {
             $0.process?.shards.allSatisfy {
