@@ -22,10 +22,10 @@ import Testing
 
     private var length: Reply { store.run(line: "HLEN h") }
 
-    /// Runs a restore without `--replace`, which stops after that many parts.
+    /// Runs a restore, which stops after that many parts.
     @discardableResult
-    private func restore(parts: Int = .max) -> PiecewiseRestore {
-        var (restore, left) = (PiecewiseRestore(backup: "b", replaces: false), parts)
+    private func restore(parts: Int = .max, replaces: Bool = false) -> PiecewiseRestore {
+        var (restore, left) = (PiecewiseRestore(backup: "b", replaces: replaces), parts)
         _ = try? restore.write(object, to: Array("h".utf8), in: .zero, nowMs: 1000) {
             request throws(Stopped) in
             if request.operation.name == "martlet.extend" { left -= 1 }
@@ -35,11 +35,22 @@ import Testing
         return restore
     }
 
-    @Test func `a key that an interrupted restore has begun is written again`() {
+    @Test func `a partial key is reported by every restore, and keeps a client's writes`() {
+        #expect(restore(parts: 2).partial.count == 1)
+        store.run(line: "HSET h own 1")
+        let before = length
+        #expect(restore().partial.map(\.key) == [Array("h".utf8)])
+        #expect(restore().partial.count == 1)
+        #expect(length == before && length != .integer(301))
+    }
+
+    @Test(arguments: [false, true])
+    func `a partial key is written again once it is deleted or replaced`(replaces: Bool) {
         restore(parts: 2)
-        #expect(length != .integer(0) && length != .integer(300))
-        restore()
+        if !replaces { store.run(line: "DEL h") }
+        #expect(restore(replaces: replaces).partial.isEmpty)
         #expect(length == .integer(300))
+        #expect(restore().partial.isEmpty)
     }
 
     @Test func `a finished key is an existing key to the next restore`() {
@@ -47,31 +58,5 @@ import Testing
         store.run(line: "HDEL h f0")
         restore()
         #expect(length == .integer(299))
-    }
-
-    @Test func `a failed restore deletes its partial key`() {
-        var failed = restore(parts: 2)
-        failed.abandon(isChanged: false) { !store.run($0).isError }
-        #expect(failed.partial == nil && length == .integer(0))
-        store.run(line: "HSET h own 1")
-        restore()
-        #expect(length == .integer(1))
-    }
-
-    @Test func `a partial key that cannot be deleted is reported, and written again`() {
-        var failed = restore(parts: 2)
-        failed.abandon(isChanged: false) { _ in false }
-        #expect(failed.partial != nil)
-        restore()
-        #expect(length == .integer(300))
-    }
-
-    @Test func `a partial key that a client has changed is reported, and kept`() {
-        var failed = restore(parts: 2)
-        store.run(line: "HSET h own 1")
-        failed.abandon(isChanged: true) { !store.run($0).isError }
-        restore()
-        let own = store.run(line: "HEXISTS h own")
-        #expect(failed.partial != nil && own == .integer(1))
     }
 }

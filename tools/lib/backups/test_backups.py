@@ -310,7 +310,7 @@ class Backups(unittest.TestCase):
         bank.check(nodes[1], {})
 
     @soak_only
-    def test_a_restore_into_a_stopping_node_is_redone(self) -> None:
+    def test_a_partly_restored_key_is_reported(self) -> None:
         node, other, _ = self.cluster(3)
         for _ in range(50):
             node.call("RPUSH", "list", *[bytes(1000)] * 1000)
@@ -321,7 +321,10 @@ class Backups(unittest.TestCase):
             wait_for("the first part", lambda: node.call("LLEN", "list"))
             node.stop()
             self.assertIn("the restore has failed", first.result())
-        other.martletctl("restore", self.url, "--all")
+        length = other.call("RPUSH", "list", "own")
+        self.assertIn("'list'", other.martletctl("restore", self.url, "--all", status=1))
+        self.assertEqual(other.call("LLEN", "list"), length)
+        other.martletctl("restore", self.url, "--all", "--replace")
         self.assertEqual(other.call("LLEN", "list"), 50_000)
 
     @soak_only

@@ -22,16 +22,12 @@ final class OnlineRestore {
     private static let attemptsMax = 60
     /// A cache makes room within these, and a quota never does.
     private static let fullAttemptsMax = 5
-    /// The node may be stopping.
-    private static let deletionMsMax: UInt64 = 3000
     private static let replyMsMax: UInt64 = 120_000
 
     private let selection: BackupOrder.Selection
     private let task: BackupTask
     private var batch: [(key: ObjectKey, restore: KeyRestore)] = []
     private var batchBytes = 0
-    /// Whether the key that is being written in parts may hold a client's writes.
-    private var isPartialChanged = false
 
     init(_ selection: BackupOrder.Selection, _ task: BackupTask) {
         (self.selection, self.task) = (selection, task)
@@ -55,27 +51,20 @@ final class OnlineRestore {
         var pieces = PiecewiseRestore(backup: choice.name, replaces: selection.replaces)
         var failure: StorageError?
         do throws(StorageError) { try copy(choice, cache, &pieces) } catch { failure = error }
-        pieces.abandon(isChanged: isPartialChanged, send: sendOnce)
         try cache.clear()
-        guard let failure else { return task.report { $0.figures["percent"] = 100 } }
-        var reason = "\(failure.reason); the restore is incomplete"
-        if let (key, database) = pieces.partial {
-            reason += ", and so is the key \(Self.title(of: key)) in database \(database)"
-            if isPartialChanged || failure.isDamage { reason += ": delete it" }
+        guard failure != nil || !pieces.partial.isEmpty else {
+            return task.report { $0.figures["percent"] = 100 }
         }
+        var reason = (failure.map { "\($0.reason); " } ?? "") + "the restore is incomplete"
+        if !pieces.partial.isEmpty {
+            let keys = pieces.partial.map { "\(Self.title(of: $0.key)) in database \($0.database)" }
+            reason +=
+                "; written only in part: \(keys.joined(separator: ", "))"
+                + "; delete those keys or add --replace"
+        }
+        let isCorrupt = failure?.isDamage == true
         throw .refused(
-            reason: reason
-                + (failure.isDamage ? catalog.alternative(to: choice.name) : "; run it again"))
-    }
-
-    private static func command(_ request: KeyRequest) -> Command {
-        (ObjectKey(request.key, in: request.database ?? .zero), request.operation)
-    }
-
-    private func sendOnce(_ request: KeyRequest) -> Bool {
-        let (latch, command) = (Latch<[Reply]>(), Self.command(request))
-        task.services.onDesk(0) { $0.run([command], done: latch.open) }
-        return latch.wait(timeoutMs: Self.deletionMsMax)?.first?.isError == false
+            reason: reason + (isCorrupt ? catalog.alternative(to: choice.name) : "; run it again"))
     }
 
     private static func title(of key: [UInt8]) -> String {
@@ -131,7 +120,9 @@ final class OnlineRestore {
                 "restoring a key in parts", ["key": .text(key.bytes.percentEncoded)])
         }
         let isWritten = try pieces.write(object, to: key.bytes, in: key.database, nowMs: nowMs) {
-            request throws(StorageError) in try send([Self.command(request)])[0]
+            request throws(StorageError) in
+            try send([(ObjectKey(request.key, in: request.database ?? .zero), request.operation)])[
+                0]
         }
         if !object.isCorrupt { count(restored: isWritten ? 1 : 0, skipped: isWritten ? 0 : 1) }
     }
@@ -162,7 +153,6 @@ final class OnlineRestore {
                     attempts >= (error.code == "OOM" ? Self.fullAttemptsMax : Self.attemptsMax)
                         || ["ERR", "WRONGTYPE", "DISKFULL"].contains(error.code)
                 else { continue }
-                isPartialChanged = error.code == "ERR"
                 let key = Self.title(of: commands[index].key.bytes)
                 throw .refused(reason: "key \(key): \(error.text)")
             }
