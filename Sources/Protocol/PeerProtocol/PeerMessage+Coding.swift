@@ -22,6 +22,7 @@ private enum Kind {
     static let intent: UInt8 = 14
     static let bound: UInt8 = 15
     static let epochWanted: UInt8 = 16
+    static let checkSince: UInt8 = 17
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
     static let differs: UInt8 = 35
@@ -54,9 +55,11 @@ extension PeerMessage {
             }
             bytes.append(contentsOf: record)
         case .hint, .handoff, .handedOver, .hintsWanted, .hintsKept: encodeHint(into: &bytes)
-        case .check(let id, let key, let fingerprint, let patienceMs):
-            Self.encode(Kind.check, id, patienceMs, key, into: &bytes)
+        case .check(let id, let key, let fingerprint, let patienceMs, let sinceNs):
+            let kind = sinceNs == 0 ? Kind.check : Kind.checkSince
+            Self.encode(kind, id, patienceMs, key, into: &bytes)
             bytes.appendLittleEndian(fingerprint)
+            if sinceNs != 0 { bytes.appendLittleEndian(sinceNs) }
         case .lock(let id, let key, let mode, let fingerprint, let patienceMs):
             Self.encode(Kind.lock, id, patienceMs, key, into: &bytes)
             mode.encode(into: &bytes)
@@ -244,11 +247,15 @@ extension PeerMessage {
             let windowBytes = try reader.readVarint()
             self = .handedOver(
                 id: id, windowBytes: windowBytes, refused: try reader.readRefusals())
-        case Kind.check:
+        case Kind.check, Kind.checkSince:
             let patienceMs = try reader.readPatience()
             let key = try PeerKey(from: &reader)
             let fingerprint: UInt64 = try reader.readLittleEndian()
-            self = .check(id: id, key: key, fingerprint: fingerprint, patienceMs: patienceMs)
+            let sinceNs: UInt64 = kind == Kind.check ? 0 : try reader.readLittleEndian()
+            guard kind == Kind.check || sinceNs != 0 else { throw .invalid("time") }
+            self = .check(
+                id: id, key: key, fingerprint: fingerprint, patienceMs: patienceMs,
+                sinceNs: sinceNs)
         case Kind.lock:
             let patienceMs = try reader.readPatience()
             let key = try PeerKey(from: &reader)

@@ -28,9 +28,12 @@ public enum PeerMessage: Sendable, Equatable {
     case tree(id: UInt64, TreeRequest)
     /// By which topology do you serve now? Answer `epochTold`.
     case epochWanted(id: UInt64)
-    /// Do you hold the object with this fingerprint? Answer `same` or `differs`.
+    /// Do you hold the object with this fingerprint? Answer `same` or `differs`. Unless
+    /// `sinceNs` is 0, `same` also means that it has not changed since that time, by the receiver's
+    /// monotonic clock. That needs feature level 4.
     case check(
-        id: UInt64, key: PeerKey, fingerprint: UInt64, patienceMs: UInt32 = unlimitedPatienceMs)
+        id: UInt64, key: PeerKey, fingerprint: UInt64, patienceMs: UInt32 = unlimitedPatienceMs,
+        sinceNs: UInt64 = 0)
     /// Lock this key, and then answer as to `check`. The lock lasts until `unlock`, and at most for
     /// `patienceMs` unless it is a transaction's. From feature level 3 on.
     case lock(id: UInt64, key: PeerKey, mode: LockMode, fingerprint: UInt64, patienceMs: UInt32)
@@ -95,8 +98,9 @@ public enum PeerMessage: Sendable, Equatable {
     /// The number under which an answer is awaited; nil for messages that want none.
     public var requestID: UInt64? {
         switch self {
-        case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _), .forward(let id, _, _),
-            .hint(let id, _, _, _, _), .handoff(let id, _), .tree(let id, _),
+        case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _, _),
+            .forward(let id, _, _), .hint(let id, _, _, _, _), .handoff(let id, _),
+            .tree(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _):
             id == 0 ? nil : id
         case .unlock, .wait, .bound, .log, .hintsWanted, .epochWanted, .execute, .wrote,
@@ -112,7 +116,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// How long the sender waits for the answer, from the request's arrival on; 0: no longer.
     public var patienceMs: UInt32 {
         switch self {
-        case .write(_, _, _, _, let patienceMs, _, _), .check(_, _, _, let patienceMs),
+        case .write(_, _, _, _, let patienceMs, _, _), .check(_, _, _, let patienceMs, _),
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
@@ -140,8 +144,9 @@ public enum PeerMessage: Sendable, Equatable {
             return .write(
                 id: id, key: key, wantsDurability: wantsDurability, record: record,
                 patienceMs: left, wantsUncovered: wantsUncovered, usesReserve: usesReserve)
-        case .check(let id, let key, let fingerprint, _):
-            return .check(id: id, key: key, fingerprint: fingerprint, patienceMs: left)
+        case .check(let id, let key, let fingerprint, _, let sinceNs):
+            return .check(
+                id: id, key: key, fingerprint: fingerprint, patienceMs: left, sinceNs: sinceNs)
         case .lock(let id, let key, let mode, let fingerprint, _):
             return .lock(
                 id: id, key: key, mode: mode, fingerprint: fingerprint,

@@ -10,7 +10,7 @@ extension Cluster {
     func noteFallback(_ message: PeerMessage, to target: Int) {
         let key: ObjectKey
         switch message {
-        case .hint(_, _, let sent, _, _), .check(_, let sent, _, _): key = ObjectKey(sent)
+        case .hint(_, _, let sent, _, _), .check(_, let sent, _, _, _): key = ObjectKey(sent)
         default: return
         }
         guard !replicas(of: key).contains(target) else { return }

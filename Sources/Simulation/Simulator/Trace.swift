@@ -91,7 +91,7 @@ struct Trace {
             let repair = MaintenanceStatus.isRepair(write: id) ? "repair" : "write"
             return "\(repair) \(Text.show(key.bytes)) = \(object)"
                 + (wantsDurability ? ", durably" : "")
-        case .check(let id, let key, _, _):
+        case .check(let id, let key, _, _, _):
             keys[id] = key.bytes
             return "check \(Text.show(key.bytes))"
         case .lock(let id, let key, let mode, _, _):

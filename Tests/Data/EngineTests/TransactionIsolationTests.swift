@@ -43,6 +43,36 @@ import Testing
         #expect(reads > 50)
     }
 
+    @Test(arguments: [InjectedBug?.none, .readsYoungValues])
+    func `a multi-key read does not date a write by its coordinator's copy`(bug: InjectedBug?)
+        throws
+    {
+        try injecting(bug) {
+            let test = try SessionCluster(nodes: 5)
+            let (a, b) = (
+                test.keys { Set($0) == [1, 2, 3] }[0], test.keys { Set($0) == [1, 4, 5] }[0]
+            )
+            try test.ask("MSET \(a) old \(b) old")
+            for _ in 0..<20 { try test.ask("MGET \(a) \(b)") }
+            let ways = [2, 3].map { Network.Way(from: 1, to: $0) }
+            for way in ways { test.cluster.network.rules[way] = .hold }
+            try test.send("SET \(a) new")
+            test.cluster.wait(ms: 20)
+            let reader = try test.send("MGET \(a) \(b)")
+            test.cluster.wait(ms: 20)
+            // So the write of `b` precedes that of `a`.
+            try test.ask("SET \(b) new", at: 4)
+            try #require(try test.ask("GET \(a)", at: 2) == .bulk(Array("old".utf8)))
+            for way in ways {
+                test.cluster.network.rules[way] = nil
+                for held in test.cluster.network.takeHeld(way) {
+                    test.cluster.mail.planArrival(held)
+                }
+            }
+            #expect(try test.replies(reader)[0].strings == ["new", bug == nil ? "new" : "old"])
+        }
+    }
+
     @Test(arguments: [
         "MULTI; SET a v PX 1000; SET z v PX 1000; EXEC", "[SET a v PX 1000, SET z v PX 1000]",
     ])

@@ -120,7 +120,9 @@ enum PeerSamples {
                 patienceMs: UInt32.random(in: 0...2000, using: &random),
                 wantsUncovered: random.oneIn(2), usesReserve: random.oneIn(2))
         case 1:
-            return .check(id: id, key: drawKey(using: &random), fingerprint: random.next())
+            return .check(
+                id: id, key: drawKey(using: &random), fingerprint: random.next(),
+                sinceNs: random.oneIn(2) ? 0 : random.next())
         case 2:
             return .forward(
                 id: id, consistency: consistency, arguments: arguments(using: &random))

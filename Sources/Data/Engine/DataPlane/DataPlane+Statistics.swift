@@ -59,6 +59,9 @@ extension DataPlane {
         coordination.latestBeginNs > nowNs
     }
 
+    /// Whether reads without locks need to know when each batch was closed.
+    public var datesChanges: Bool { mutating get { store.recentChanges.isOn } }
+
     /// Whether this node's own clock can be trusted with coordinating.
     public var clockJudgement: ClockJudgement { coordination.clockJudgement }
 

@@ -1,7 +1,9 @@
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletPlacement
+internal import MartletRecords
 
-/// Tells whether a key may have changed since a given time, for `OptimisticRead`.
+/// Records whether a key may have changed since a given time, for `OptimisticRead`.
 ///
 /// The loop reads its clock before it makes changes, and may stall in between. So a change is dated
 /// by its batch, and a batch by the first reading of the clock after it.
@@ -46,5 +48,18 @@ struct RecentChanges: Sendable {
 
     private static func index(of position: Position) -> Int {
         Int(position.rawValue % UInt64(keyCount))
+    }
+}
+
+extension ReplicaStore {
+    /// Whether this replica's copy may have changed since that time, by its monotonic clock.
+    @inline(never)
+    mutating func mayHaveChanged(
+        _ handle: CacheHandle, sinceNs: UInt64, _ context: borrowing ShardContext
+    ) -> Bool {
+        if injected(.readsYoungValues) { return false }
+        if !recentChanges.isOn { recentChanges.start(context) }
+        let position = withEntry(handle) { $0.key.position }
+        return recentChanges.contains(position, batch: batch(of: handle), sinceNs: sinceNs)
     }
 }

@@ -39,7 +39,7 @@ extension Shard: PeerHost {
     ) {
         let position: Position
         switch message {
-        case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _),
+        case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _, _),
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
             .intent(_, let key, _, _, _),
@@ -88,7 +88,7 @@ extension Shard: PeerHost {
         var lookup: Prefetch.Lookup?
         if case .write(_, let key, _, _, _, _, _) = message {
             lookup = .write(Position(rawValue: key.position))
-        } else if case .check(_, let key, _, _) = message {
+        } else if case .check(_, let key, _, _, _) = message {
             lookup = .read(Position(rawValue: key.position))
         } else if case .forward = message {
             // Whether it may still begin depends on the clock, which has just been read.

@@ -520,6 +520,8 @@ final class Shard {
     }
 
     private func noteWritten(_ number: UInt64) {
+        // Otherwise the batch would look as recent as the loop's next event.
+        if dataPlane.datesChanges { loop.readClocks() }
         // Otherwise the intake's effects could overtake those that are about to be released.
         drainIntake()
         pass.noteWritten(number)

@@ -220,7 +220,7 @@ struct Replica {
         case .reply(let client, let reply, _):
             replies.append(reply)
             repliesByClient[client >> 32, default: []].append(reply)
-        case .send(_, .check(let id, _, _, _), _, _): checks.append(id)
+        case .send(_, .check(let id, _, _, _, _), _, _): checks.append(id)
         case .send(_, .epochWanted(let id), _, _): epochQuestions.append(id)
         case .send(let node, .handoff(let id, let entries), _, _):
             handoffs.append((to: node, id: id, entries: entries))

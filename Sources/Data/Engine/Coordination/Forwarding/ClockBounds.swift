@@ -49,4 +49,14 @@ struct ClockBounds: Sendable {
         guard index < bounds.count, let bound = bounds[index] else { return nil }
         return UInt64(clamping: Int64(clamping: nowNs) + bound.aheadNs(atNs: nowNs))
     }
+
+    /// A lower bound of what the node's clock read at an earlier time of this node's. It is 0 only
+    /// if that time is.
+    @inline(__always)
+    func leastNs(_ node: NodeNumber, atNs: UInt64, nowNs: UInt64) -> UInt64 {
+        guard atNs != 0 else { return 0 }
+        let (remoteNs, ageNs) = (leastNs(node, nowNs: nowNs) ?? 0, nowNs - min(nowNs, atNs))
+        // The other clock may run a little faster.
+        return max(1, remoteNs - min(remoteNs, ageNs + ageNs / 512))
+    }
 }

@@ -195,7 +195,7 @@ extension Coordination {
         switch work {
         case .queue: fatalError("a queue's commands are rejected one by one")
         case .write(let write): context.refuse(write.id, refusal, write.link)
-        case .check(let link, let id, _), .cellQuery(let link, let id, _):
+        case .check(let link, let id, _, _), .cellQuery(let link, let id, _):
             context.refuse(id, refusal, link)
         case .copy(let id, let node, _, _): notices.post(.copyFailed(read: id, node), &context)
         case .logged(let write): finish(write, isApplied: false, &context)

@@ -26,7 +26,7 @@ struct StoreWaiters: Sendable {
         /// Its commands have their own timers.
         case queue(QueueID)
         case write(PeerWrite)
-        case check(LinkID, id: UInt64, fingerprint: UInt64)
+        case check(LinkID, id: UInt64, fingerprint: UInt64, sinceNs: UInt64 = 0)
         case cellQuery(LinkID, id: UInt64, query: [UInt8])
         /// A replica's response to a read, which waits for the cells that this replica lacks.
         case copy(read: UInt64, from: NodeNumber, record: [UInt8], fetches: UInt8)
@@ -65,7 +65,7 @@ struct StoreWaiters: Sendable {
         let token = WaiterToken(owner: .coordination, number: number)
         var waiter = LoadWaiter(token: token, bytes: bytes, awaitsRepair: true, sinceNs: nowNs)
         // Two replicas that repair their copies from each other must not wait for each other.
-        if case .check(_, let id, _) = work, BackgroundRequestKind(of: id) != nil {
+        if case .check(_, let id, _, _) = work, BackgroundRequestKind(of: id) != nil {
             waiter.awaitsRepair = false
         }
         if case .cellQuery = work { waiter.awaitsRepair = false }

@@ -26,12 +26,7 @@ extension Coordination {
         {
             return false
         }
-        if !store.recentChanges.isOn { store.recentChanges.start(context) }
-        if store.recentChanges.contains(
-            key.position, batch: store.batch(of: handle), sinceNs: sinceNs)
-        {
-            return false
-        }
+        if store.mayHaveChanged(handle, sinceNs: sinceNs, context) { return false }
         guard sinceNs < now.monotonicNs else { return true }
         let startMs = now.wallMs - min(now.wallMs, (now.monotonicNs - sinceNs) / 1_000_000 + 1)
         return !store.withObject(handle) { $0.hasExpired(afterMs: startMs, untilMs: now.wallMs) }
@@ -43,16 +38,15 @@ extension Coordination {
         _ request: Request, to node: NodeNumber, _ context: borrowing ShardContext
     ) -> Operation {
         let now = context.now
-        let ageNs = now.monotonicNs - min(now.monotonicNs, request.stableSinceNs)
         guard context.routing.featureLevel >= .intents else {
+            let ageNs = now.monotonicNs - min(now.monotonicNs, request.stableSinceNs)
             let ageMs = ageNs / 1_000_000 + Evaluator.clockDifferenceMsMax
             return OptimisticRead.operation(
                 request.operation, since: .wall(ms: now.wallMs - min(now.wallMs, ageMs)))
         }
-        let remoteNs = forwarding.clocks.leastNs(node, nowNs: now.monotonicNs) ?? 0
-        // The other clock may run a little faster.
-        return OptimisticRead.operation(
-            request.operation, since: .monotonic(ns: remoteNs - min(remoteNs, ageNs + ageNs / 512)))
+        let sinceNs = forwarding.clocks.leastNs(
+            node, atNs: request.stableSinceNs, nowNs: now.monotonicNs)
+        return OptimisticRead.operation(request.operation, since: .monotonic(ns: sinceNs))
     }
 }
 

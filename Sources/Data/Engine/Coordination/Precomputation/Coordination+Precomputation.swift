@@ -285,7 +285,7 @@ extension PeerMessage {
     /// The key of a request that relies on arriving after the key's earlier writes.
     fileprivate var orderedKey: PeerKey? {
         switch self {
-        case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _),
+        case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _, _),
             .lock(_, let key, _, _, _), .unlock(_, let key), .intent(_, let key, _, _, _):
             key
         case .hint, .handoff, .hintsWanted, .tree, .epochWanted, .cellsWanted, .wait, .bound, .log,

@@ -71,19 +71,18 @@ extension Coordination {
                 deadlineNs, context.deadlineNs(timeoutMs: context.settings.requestTimeoutMs))
         }
         invariant(queues.isServed(head), "a read does not serve the command that started it")
+        var sinceNs = queues[head].command.request.stableSinceNs
+        if sinceNs != 0, context.routing.featureLevel < .intents { sinceNs = 0 }
         let id = reads.rounds.insert(
             ReadRound(
                 quorum: quorum, key: key, replicas: replicas, queue: queue, handle: handle,
                 consistency: bounded, askedAtStart: asked.union(locks.places), startedNs: nowNs,
-                deadlineNs: deadlineNs,
-                fingerprint: fingerprint, locks: locks))
+                deadlineNs: deadlineNs, fingerprint: fingerprint, sinceNs: sinceNs, locks: locks))
         queues.begin(.reading(id), on: queue)
         if logged != nil { noteLoggedRead(id, of: key, &context) }
         store.pin(handle)
         store.retainSnapshot(handle)
-        let check = PeerMessage.check(
-            id: id, key: PeerKey(key), fingerprint: fingerprint,
-            patienceMs: context.remainingMs(until: deadlineNs))
+        let timeoutMs = context.remainingMs(until: deadlineNs)
         // It must not overtake the key's last write, or the copies would differ needlessly.
         let hold = context.batches.left(of: Hold(batch: store.batch(of: handle), isDurable: false))
         var hedgeNs = deadlineNs
@@ -91,6 +90,9 @@ extension Coordination {
             let node = replicas.nodes[order[index]]
             reads.latencies.noteChosen(node, inPass: context.pass, nowNs: nowNs)
             hedgeNs = min(hedgeNs, nowNs + reads.latencies.noteRequest(to: node, nowNs: nowNs))
+            let check = PeerMessage.check(
+                id: id, key: PeerKey(key), fingerprint: fingerprint, patienceMs: timeoutMs,
+                sinceNs: forwarding.clocks.leastNs(node, atNs: sinceNs, nowNs: nowNs))
             context.send(check, to: node, about: replicas, after: hold)
         }
         reads.hedgeTimes.schedule(id, atNs: hedgeNs, nowNs: nowNs)
@@ -231,6 +233,15 @@ extension Coordination {
             let isRead = queues[id].command.request.operation.kind == .read
             if injected(.readsOvertakeWrites), !isRead { continue }
             guard isRead, !postponeIfHeavy(id, result.handle, &store, &context) else { return }
+            let sinceNs = queues[id].command.request.stableSinceNs
+            if sinceNs != 0, context.routing.featureLevel >= .intents {
+                // The replicas were asked about no time, or a later one: it needs its own round.
+                guard result.sinceNs != 0, result.sinceNs <= sinceNs else { return }
+                guard result.isUnanimous else {
+                    respond(to: dequeue(id).request.origin, TransactionStep.busy, &context)
+                    continue
+                }
+            }
             var shown = result.shown
             if queues[id].command.request.locking == .kept {
                 // A watched key's version must include what the lock's last holder has written.

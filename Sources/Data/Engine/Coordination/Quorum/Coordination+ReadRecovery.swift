@@ -51,7 +51,8 @@ extension Coordination {
         let check = PeerMessage.check(
             id: id, key: PeerKey(round.key),
             fingerprint: round.merged?.fingerprint ?? round.fingerprint,
-            patienceMs: context.remainingMs(until: round.deadlineNs))
+            patienceMs: context.remainingMs(until: round.deadlineNs),
+            sinceNs: forwarding.clocks.leastNs(node, atNs: round.sinceNs, nowNs: nowNs))
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         context.send(check, to: node, about: round.replicas, after: context.batches.left(of: hold))
         let slowNs = reads.latencies.noteRequest(to: node, nowNs: nowNs)

@@ -50,7 +50,9 @@ extension Coordination {
                     wantsDurability: wantsDurability,
                     wantsReport: reports, usesReserve: usesReserve))
             serve(event, id: id, ObjectKey(key), header, timeoutMs, link: link, &store, &context)
-        } else if case .check(let id, let key, let fingerprint, let timeoutMs) = message {
+        } else if case .check(let id, let key, let fingerprint, let timeoutMs, let sinceNs) =
+            message
+        {
             guard timeoutMs > 0 else { return context.dropLate(id, link) }
             if !store.hints.accounts.isEmpty, BackgroundRequestKind(of: id) == nil,
                 store.hints.delaysRead(of: ObjectKey(key), by: node, context)
@@ -58,8 +60,8 @@ extension Coordination {
                 return context.refuse(id, .locked, link)
             }
             serve(
-                .check(link, id: id, fingerprint: fingerprint), id: id, ObjectKey(key), header,
-                timeoutMs, link: link, &store, &context)
+                .check(link, id: id, fingerprint: fingerprint, sinceNs: sinceNs), id: id,
+                ObjectKey(key), header, timeoutMs, link: link, &store, &context)
         } else if case .lock(let id, let key, let mode, let fingerprint, let timeoutMs) =
             message
         {
@@ -113,7 +115,8 @@ extension Coordination {
             replicas.isHeldHere || replicas.isCompanionLeaving
             || header.epoch > context.routing.epoch
         guard replicas.isStoredHere && (isCopy || !event.isCheck) else {
-            guard case .check(_, _, let fingerprint) = event, BackgroundRequestKind(of: id) == nil
+            guard case .check(_, _, let fingerprint, _) = event,
+                BackgroundRequestKind(of: id) == nil
             else { return context.refuse(id, .notReplica, link) }
             return store.hints.carryOut(
                 .read(token(for: .check(link, id: id, fingerprint: fingerprint))), key, &context)
@@ -159,7 +162,7 @@ extension Coordination {
             if !isWaiting { context.refuse(write.id, .overloaded, write.link) }
         case .cellQuery(let link, let id, let query):
             ReplicaService.sendCells(query, id, handle: handle, link: link, &store, &context)
-        case .check(let link, let id, let fingerprint):
+        case .check(let link, let id, let fingerprint, let sinceNs):
             // Such a check names the time of an expiry, which a write in the log may have averted.
             if BackgroundRequestKind(of: id) == .expiry,
                 logs.hasUnappliedWrite(
@@ -175,7 +178,8 @@ extension Coordination {
             {
                 return context.refuse(id, .locked, link)
             }
-            ReplicaService.compare(fingerprint, id, handle: handle, link: link, &store, &context)
+            ReplicaService.compare(
+                fingerprint, sinceNs: sinceNs, id, handle: handle, link: link, &store, &context)
         case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
         }
     }

@@ -44,6 +44,10 @@ struct ReadRound: InFlight {
         let lockedPlaces: PlaceSet
         /// Whether every primary has shown its copy.
         let isComplete: Bool
+        /// See `ReadRound.sinceNs`.
+        let sinceNs: UInt64
+        /// Whether every response was `same`.
+        let isUnanimous: Bool
     }
 
     /// A read repair is hedged after this long: an fsync on a slow disk, and a margin.
@@ -62,6 +66,8 @@ struct ReadRound: InFlight {
     let deadlineNs: UInt64
     /// The digest of the local copy at the start.
     let fingerprint: UInt64
+    /// For an `OptimisticRead`: replicas agree only if their copies are older. Otherwise 0.
+    let sinceNs: UInt64
     var locks = RoundLocks()
     var differing: [(place: Int, fingerprint: UInt64)] = []
     /// Where copies differed: what r replicas must hold before the reply, and since when it is

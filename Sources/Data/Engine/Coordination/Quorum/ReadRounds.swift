@@ -50,7 +50,8 @@ struct ReadRounds: Sendable {
                 hasPrimary: round.hasPrimary, isStale: round.isStale,
                 isLocking: round.locks.isLocking, lockedPlaces: round.locks.places,
                 isComplete: round.locks.isLocking
-                    && (0..<round.replicas.primaries).allSatisfy(round.quorum.isCounted))
+                    && (0..<round.replicas.primaries).allSatisfy(round.quorum.isCounted),
+                sinceNs: round.sinceNs, isUnanimous: round.differing.isEmpty)
         }
         guard let result else { fatalError("a read has ended twice") }
         detachedCount += 1

@@ -88,8 +88,10 @@ enum ReplicaService {
     }
 
     /// Responds with `same` if the digest matches, and with the object otherwise.
+    ///
+    /// - Parameter sinceNs: unless 0, an object that has changed since then counts as different.
     static func compare(
-        _ fingerprint: UInt64, _ id: UInt64, handle: CacheHandle, link: LinkID,
+        _ fingerprint: UInt64, sinceNs: UInt64, _ id: UInt64, handle: CacheHandle, link: LinkID,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         // The response would wait for space, and the coordinator can ask another replica.
@@ -104,7 +106,8 @@ enum ReplicaService {
         if injected(.checksBeforeSync) { isDurable = false }
         let hold = Hold(batch: store.batch(of: handle), isDurable: isDurable)
         var answer = PeerMessage.same(id: id)
-        if store.withObject(handle, { $0.fingerprint != fingerprint }),
+        let isYoung = sinceNs != 0 && store.mayHaveChanged(handle, sinceNs: sinceNs, context)
+        if isYoung || store.withObject(handle, { $0.fingerprint != fingerprint }),
             BackgroundRequestKind(of: id) != .expiry
                 || !store.confirmsExpiry(of: handle, atMs: fingerprint)
         {
