@@ -26,11 +26,21 @@ struct SiblingArrivals: Sendable {
 
     /// `incoming` is about to be merged into `own`.
     mutating func note(_ incoming: Object, into own: Object, at position: Position) {
-        // `forEach` copies no entries, and this runs for every replicated write.
-        own.entries.forEach { kept in
-            var stays = !incoming.context.contains(kept.dot)
-            incoming.entries.forEach { if $0.dot == kept.dot { stays = true } }
-            guard stays, kept.isRegister else { return }
+        // Nearly every replicated write supersedes all that was here.
+        if incoming.entries.count > 1 || !incoming.context.includes(own.context) {
+            noteConcurrent(incoming, into: own, at: position)
+        }
+    }
+
+    @inline(never)
+    private mutating func noteConcurrent(
+        _ incoming: Object, into own: Object, at position: Position
+    ) {
+        for kept in own.entries where kept.isRegister {
+            let stays =
+                !incoming.context.contains(kept.dot)
+                || incoming.entries.contains { $0.dot == kept.dot }
+            guard stays else { continue }
             for new in incoming.entries where new.isRegister && !own.context.contains(new.dot) {
                 append(Pair(position: position, first: kept.dot, second: new.dot))
             }

@@ -15,7 +15,11 @@ final class PeerTable {
     private var links: [PeerLink?] = []
     /// The same, for the control plane; empty on other loops.
     private var controlLinks: [PeerLink?] = []
-    private var accepted: [UInt64: PeerConnection] = [:]
+    private var accepted: [UInt64: PeerConnection] = [:] {
+        didSet { lastAnswered = nil }
+    }
+    /// Responses come in runs for one connection, so this saves most lookups.
+    private var lastAnswered: PeerConnection?
     private var lastSerial: UInt64 = 0
     private let dirty = DirtyPeers()
     private var hasTicked = false
@@ -116,7 +120,8 @@ final class PeerTable {
 
     /// Queues an answer on a connection that a peer opened; nothing when it is gone.
     func answer(_ link: LinkID, _ message: PeerMessage) {
-        accepted[link.rawValue]?.answer(message)
+        if lastAnswered?.id != link { lastAnswered = accepted[link.rawValue] }
+        lastAnswered?.answer(message)
     }
 
     func accept(
