@@ -70,7 +70,7 @@ import Testing
         let call = try test.send("MULTI; DECRBY a 3; INCRBY b 3; EXEC")
         for _ in 0..<1000
         where try test.cluster[3].disk.intents.isEmpty
-            || test.plane(1).coordination.intentRounds.count > 0
+            || test.plane(1).coordination.participant.intentRounds.count > 0
         {
             test.cluster.wait(ms: 1)
         }
@@ -110,7 +110,8 @@ import Testing
         try test.send("MSET \(first) 1 \(other) 1", at: down[0])
         for _ in 0..<1000
         where try !up.allSatisfy({
-            try test.plane($0).coordination.intents.contains(ObjectKey(Array(other.utf8)))
+            try test.plane($0).coordination.lockService.intents.contains(
+                ObjectKey(Array(other.utf8)))
         }) {
             test.cluster.wait(ms: 1)
         }

@@ -137,8 +137,9 @@ import Testing
         let (node, message) = try #require(sent.first)
         #expect(
             context.routing.primaries(of: context.routing.partition(of: foreignKey)).contains(node))
-        coordination.finishForward(
-            try #require(message.requestID), Array(":5\r\n".utf8), from: node, &store, &context)
+        let id = try #require(message.requestID)
+        coordination.noteResponse(
+            .forwarded(id: id, reply: Array(":5\r\n".utf8)), from: node, &store, &context)
         #expect(replies == [.integer(5)])
         #expect(coordination.leftovers == [])
     }

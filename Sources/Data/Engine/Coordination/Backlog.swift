@@ -59,7 +59,9 @@ extension Coordination {
             reads.rounds.ids.filter { reads.rounds[$0]?.awaitedNodes.contains(node) == true }
             + writes.rounds.ids.filter { id in writes.rounds.look(id) { $0?.awaits(node) == true } }
             + forwarding.requests.ids.filter { forwarding.requests[$0]?.awaits(node) == true }
-        for id in intentRounds.ids { noteIntent(id, isStored: false, by: node, &context) }
+        for id in participant.intentRounds.ids {
+            participant.noteIntent(id, isStored: false, by: node, &replies, &context)
+        }
         for id in ids { backlog.items.append(.lost(id, by: node)) }
         drainBacklog(&store, &context)
     }
@@ -87,7 +89,8 @@ extension Coordination {
             budget -= 1
             switch item {
             case .timer(let id, _): expire(id, &store, &context)
-            case .slow(let id) where FlightKind(of: id) == .forward: hedgeForward(id, &context)
+            case .slow(let id) where FlightKind(of: id) == .forward:
+                forwarding.hedgeForward(id, conditions, &logs, &queues, &context)
             case .slow(let id): wakeRead(id, isSlow: true, &store, &context)
             case .due(let id) where FlightKind(of: id) == .write: wakeWrite(id, &store, &context)
             case .due(let id): wakeRead(id, isSlow: false, &store, &context)

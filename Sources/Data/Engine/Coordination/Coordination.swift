@@ -12,61 +12,45 @@ internal import MartletRecords
 /// run the head of a queue: they hold IDs, and wake the queue when they end. Start reading at
 /// `admit` in `Coordination+Advance.swift`.
 ///
-/// The properties are state machines that know nothing of each other. Each folder has an extension
-/// of this type that drives its machine. Methods are `mutating` or inlined even if they only read,
-/// since a call would otherwise copy this large value. Confined to its shard.
+/// Its parts own their state, and get the other parts that they need as arguments. Each may use
+/// only those in the rows below it, and read the table of `Branches`:
+///
+///     Participant, Forwarding, ReplicaService, Precomputations
+///     LockService
+///     PartitionLogs
+///     Replies, KeyQueues, StoreWaiters, ReadRounds
+///
+/// No part runs a command. It returns what is to be done next, or posts a `CoordinationNotice`.
+/// The extensions of this type drive the queues and the quorum rounds, and connect the parts.
+///
+/// Methods are `mutating` or inlined, and parts are passed `inout`, even if they are only read,
+/// since a call would otherwise copy these large values. Confined to its shard.
 struct Coordination: Sendable {
-    /// Work that is left until the current step is over.
-    enum Notice: Sendable {
-        case wake(Line)
-        case overwriteEnded(ObjectKey)
-        case grantLocks(ObjectKey)
-        /// A transaction has asked for the key's lock.
-        case claimArrived(ObjectKey)
-        case ownLockGranted(round: UInt64)
-        case ownLockRefused(round: UInt64)
-        /// - Parameter write: the write that counts the hint towards its quorum, if any.
-        case keepHint(
-            ObjectKey, record: [UInt8], target: NodeNumber,
-            write: (id: UInt64, wantsDurability: Bool)?)
-        case missedWrite(ObjectKey, target: NodeNumber)
-        /// A replica's copy could not be completed.
-        case copyFailed(read: UInt64, NodeNumber)
-        case ownHintStored(write: UInt64, isDurable: Bool)
-        case ownHintRefused(write: UInt64)
-        case loadHints(ObjectKey, load: UInt64)
-        case hintsLoaded(load: UInt64, isRefused: Bool)
-    }
-
     var queues = KeyQueues()
     var lastSequence: UInt64 = 0
-    var prefetches = PagePrefetches()
-    /// In order of arrival. Only the first is past `queued`.
-    var precomputations: [Precomputation] = []
     var storeWaiters = StoreWaiters()
     var reads = ReadRounds()
     var writes = WriteRounds()
     var lastWrites = LastWrites()
-    var failedWrites = FailedWrites()
-    var keyLocks = KeyLocks()
+    var backlog = Backlog()
+    var notices = Outbox<CoordinationNotice>()
+
+    var replies = Replies()
+    var logs = PartitionLogs()
+    var lockService: LockService
+    var replicaService = ReplicaService()
+    var participant = Participant()
+    var forwarding = Forwarding()
+    var precomputations = Precomputations()
+    var prefetches = PagePrefetches()
+
     /// The locks that running transactions keep. Looked up and never iterated.
     var keptLocks: [ObjectKey: HeldLocks] = [:]
-    var branches = Branches()
-    var logs = PartitionLogs()
-    var intents = Intents()
-    var intentRounds = FlightTable<IntentRound>(.intent)
+    var pinnedSlots = PinnedSlots()
     /// When the shard first reached a peer.
     var firstLinkNs: UInt64?
     var startupLinks = StartupLinks()
     var stalledPeers = StalledPeers()
-    var forwarding = Forwarding()
-    var transactions = Transactions()
-    var pinnedSlots = PinnedSlots()
-    var hintRequests = FlightTable<HintRequest>()
-    var backlog = Backlog()
-    var notices = Outbox<Notice>()
-    /// Taken at each tick.
-    var evictionReplies: [(number: UInt64, reply: Reply)] = []
 
     /// The bounds on commands without a reply, and on the size of their values.
     let limits: (count: Int, bytes: Int, smallSize: Int)
@@ -81,10 +65,6 @@ struct Coordination: Sendable {
 
     /// The commands of the rounds that a topology change has undone, until `restart`.
     var undone: [PendingCommand] = []
-    /// Commands that run again because a flush dropped their writes. Looked up and never iterated.
-    var repeated: Set<Request.Origin> = []
-    /// The changes of writes without a reply. Looked up and never iterated.
-    var unansweredChanges: [Request.Origin: KeyChange] = [:]
     /// See `Line.ownWrite`. Looked up and never iterated.
     var ownWrites: Set<ConnectionKey> = []
     /// Pinned while a lane runs, so that its commands see writes whose hints are not stored yet.
@@ -93,11 +73,19 @@ struct Coordination: Sendable {
     init(_ context: ShardContext) {
         let settings = context.settings
         limits = (settings.inFlightMax, settings.writeBytesMax, settings.heavyWork.sizeMin)
+        lockService = LockService(commandsMax: settings.inFlightMax)
         gate = EpochGate(isNeeded: context.confirmation.isRequired)
         clockJudgement = settings.waitsForClock ? .unknown : .sound
     }
 
     // MARK: Conditions
+
+    @inline(__always)
+    var conditions: NodeConditions {
+        NodeConditions(
+            isSuspended: suspension != nil, isClockSound: clockJudgement == .sound,
+            areWritesHeld: areWritesHeld, isLeaving: isLeaving)
+    }
 
     mutating func holdWrites(_ areHeld: Bool, _ context: inout ShardContext) {
         areWritesHeld = areHeld
@@ -142,6 +130,34 @@ struct Coordination: Sendable {
         }
     }
 
+    // MARK: Replies
+
+    @inline(__always)
+    mutating func respond(
+        to origin: Request.Origin, _ reply: consuming Reply, after hold: Hold = .none,
+        _ context: inout ShardContext
+    ) {
+        replies.respond(to: origin, reply, after: hold, &context)
+    }
+
+    mutating func refuse(
+        _ request: Request, _ reply: Reply, _ refusal: PeerMessage.Refusal,
+        _ context: inout ShardContext
+    ) {
+        replies.refuse(request, reply, refusal, &context)
+    }
+
+    mutating func rejectForQuorum(
+        _ origin: Request.Origin, _ reply: Reply, _ context: inout ShardContext
+    ) {
+        replies.rejectForQuorum(origin, reply, &context)
+    }
+
+    @inline(never)
+    mutating func rejectAsFull(_ request: Request, _ context: inout ShardContext) {
+        replies.rejectAsFull(request, commandCount: commandCount, &context)
+    }
+
     // MARK: Peers
 
     mutating func noteLinkOpened(to node: NodeNumber, _ context: inout ShardContext) {
@@ -153,7 +169,7 @@ struct Coordination: Sendable {
         if startupLinks.noteOpened(to: node, nowNs: context.now.monotonicNs) {
             firstLinkNs = context.now.monotonicNs
         }
-        intents.noteLinkOpened(context.now)
+        lockService.intents.noteLinkOpened(context.now)
         if startupLinks.isWaiting { wakeRetries(&context) }
     }
 
@@ -179,14 +195,19 @@ struct Coordination: Sendable {
         case .wrote(let id, _) where FlightKind(of: id) == .read:
             noteRead(id, .repaired, from: node, &store, &context)
         case .wrote(let id, _) where FlightKind(of: id) == .intent:
-            noteIntent(id, isStored: true, by: node, &context)
+            participant.noteIntent(id, isStored: true, by: node, &replies, &context)
         case .wrote(let id, let isDurable):
             noteWritten(id, by: node, isDurable: isDurable, &store, &context)
         case .wroteBeside(let id, let isDurable, let wasKnown, let record):
             noteReport(
                 record, wasKnown: wasKnown, of: id, by: node, isDurable: isDurable, &store, &context
             )
-        case .forwarded(let id, let reply): finishForward(id, reply, from: node, &store, &context)
+        case .forwarded(let id, let reply):
+            guard
+                let lane = forwarding.finishForward(
+                    id, reply, from: node, &queues, &replies, &context)
+            else { return }
+            advance(lane, Turn(), &store, &context)
         case .epochTold(let id, let epoch):
             gate.noteResponse(to: id, epoch: epoch, from: node, in: &context.confirmation)
             reviewConfirmation(&context)
@@ -216,16 +237,38 @@ struct Coordination: Sendable {
             noteRead(id, .failed, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)
         case .write: failWrite(id, at: node, isNoReplica: refusal == .notReplica, &store, &context)
-        case .forward: failForward(id, at: node, refusal, &store, &context)
-        case .intent: noteIntent(id, isStored: false, by: node, &context)
+        case .forward:
+            guard
+                let lane = forwarding.failForward(
+                    id, at: node, refusal, &logs, &queues, &replies, &context)
+            else { return }
+            advance(lane, Turn(), &store, &context)
+        case .intent: participant.noteIntent(id, isStored: false, by: node, &replies, &context)
         case .handoff, nil: break
         }
+    }
+
+    /// Loads the rounds that have responses, and adds the entries that they pin: see `Prefetch`.
+    mutating func locate(_ lookups: [Prefetch.Lookup], for prefetch: inout Prefetch) {
+        var sum = 0
+        for case .response(let id) in lookups {
+            let found: (handle: CacheHandle?, sum: Int)? =
+                switch FlightKind(of: id) {
+                case .read: reads.rounds.update(id) { $0.readFields() }
+                case .write: writes.rounds.update(id) { $0.readFields() }
+                case .forward, .handoff, .intent, nil: nil
+                }
+            guard let found else { continue }
+            sum &+= found.sum
+            if let handle = found.handle { prefetch.handles.append(handle) }
+        }
+        prefetch.sum &+= sum
     }
 
     // MARK: Time and deferred work
 
     mutating func notePass(ns: UInt64, now: Now) {
-        transactions.beginPass()
+        replies.transactions.beginPass()
         admission.notePass(ns: ns, nowNs: now.monotonicNs)
     }
 
@@ -233,23 +276,26 @@ struct Coordination: Sendable {
         gate.tick(&context)
         wakeIfGateIsOpen(&context)
         reviewOwnWrites(&store, &context)
-        failedWrites.tick(nowNs: context.now.monotonicNs)
+        replies.failedWrites.tick(nowNs: context.now.monotonicNs)
         stalledPeers.tick(nowNs: context.now.monotonicNs)
-        tickPrecomputations(&store, &context)
+        precomputations.tick(&replies, &context)
+        storePrecomputed(&store, &context)
         expireBranches(&store, &context)
         expireLocks(&store, &context)
-        expireIntentRounds(&context)
-        intents.tick(&context)
+        participant.expireIntentRounds(&replies, &context)
+        lockService.intents.tick(&context)
         startupLinks.tick(nowNs: context.now.monotonicNs)
         wakeRetries(&context)
-        if context.routing.linearizable.isUsed { tickLogs(&store, &context) }
+        if context.routing.linearizable.isUsed {
+            logs.tick(conditions, &storeWaiters, &queues, &replies, &store, &context)
+        }
         for waiter in storeWaiters.takeLate(nowNs: context.now.monotonicNs, &store) {
             timeOut(waiter, &context)
         }
     }
 
     mutating func deliverNotice(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        switch notices.take(&context) {
+        switch takeOldestNotice(&context) {
         case .wake(let line): wake(line, &store, &context)
         case .overwriteEnded(let key): wakeAfterOverwrite(of: key, &store, &context)
         case .grantLocks(let key): grantLocks(on: key, &store, &context)
@@ -260,8 +306,8 @@ struct Coordination: Sendable {
         case .keepHint(let key, let record, let target, let write):
             let receipt = write.map {
                 HintTask.Receipt(
-                    token: token(for: .ownHint(write: $0.id)), wantsDurability: $0.wantsDurability,
-                    isLocalWrite: true)
+                    token: replicaService.token(for: .ownHint(write: $0.id)),
+                    wantsDurability: $0.wantsDurability, isLocalWrite: true)
             }
             store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
         case .missedWrite(let key, let target):
@@ -271,21 +317,37 @@ struct Coordination: Sendable {
             noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
         case .ownHintRefused(let id): failWrite(id, at: context.routing.node, &store, &context)
         case .loadHints(let key, let load):
-            store.hints.carryOut(.read(token(for: .fallback(load: load))), key, &context)
+            store.hints.carryOut(
+                .read(replicaService.token(for: .fallback(load: load))), key, &context)
         case .hintsLoaded(let load, let isRefused):
             finishHintLoad(load, isRefused: isRefused, &store, &context)
         case nil: fatalError("no notice is pending")
         }
     }
+
+    private mutating func takeOldestNotice(_ context: inout ShardContext) -> CoordinationNotice? {
+        let sequence = nextNoticeSequence
+        if notices.nextSequence == sequence { return notices.take(&context) }
+        if lockService.notices.nextSequence == sequence {
+            return lockService.notices.take(&context)
+        }
+        if logs.notices.nextSequence == sequence { return logs.notices.take(&context) }
+        return replicaService.notices.take(&context)
+    }
 }
 
 /// What `DataPlane` reads.
 extension Coordination {
-    @inline(__always) var nextNoticeSequence: UInt64 { notices.nextSequence }
-    @inline(__always) var isTransactionDue: Bool { transactions.isDue }
+    @inline(__always) var nextNoticeSequence: UInt64 {
+        min(
+            min(notices.nextSequence, lockService.notices.nextSequence),
+            min(logs.notices.nextSequence, replicaService.notices.nextSequence))
+    }
+    @inline(__always) var isTransactionDue: Bool { replies.transactions.isDue }
     @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
     @inline(__always) var isBusy: Bool {
-        commandCount > 0 || !transactions.isEmpty || !branches.isEmpty || logs.lockCount > 0
+        commandCount > 0 || !replies.transactions.isEmpty || !participant.branches.isEmpty
+            || logs.lockCount > 0
     }
     @inline(__always) var writesCount: Int {
         writes.rounds.count + queues.clearedWritesCount
@@ -301,7 +363,7 @@ extension Coordination {
     /// When a tick is needed before the regular one; .max for never.
     @inline(__always)
     var wakeNs: UInt64 {
-        transactions.hasMore
+        replies.transactions.hasMore
             ? 0 : min(reads.wakeNs, forwarding.wakeNs, heavyWork.wakeNs, backlog.wakeNs)
     }
 
@@ -312,11 +374,18 @@ extension Coordination {
             ("writes", writes.commandCount == 0 && (writes.rounds.count > 0 || writes.bytes == 0)),
             ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
-            ("transactions", transactions.isEmpty && pinnedSlots.isEmpty && branches.isEmpty),
-            ("prepared writes", intentRounds.count == 0),
-            ("locks", keptLocks.isEmpty && keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
+            (
+                "transactions",
+                replies.transactions.isEmpty && pinnedSlots.isEmpty && participant.branches.isEmpty
+            ),
+            ("prepared writes", participant.intentRounds.count == 0),
+            (
+                "locks",
+                keptLocks.isEmpty
+                    && lockService.keyLocks.all.allSatisfy { $0.lock.owner.link != nil }
+            ),
             ("partition logs", logs.replyCount == 0 && logs.lockCount == 0),
-            ("repeated commands", undone.isEmpty && repeated.isEmpty),
+            ("repeated commands", undone.isEmpty && replies.repeated.isEmpty),
         ].filter { !$0.1 }.map(\.0)
     }
 }
@@ -327,7 +396,8 @@ extension Coordination: InFlightRequests {
         return min(
             reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
             writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch,
-            branches.all.lazy.map(\.locks.replicas.view.epoch).min() ?? .max, intents.oldestEpoch)
+            participant.branches.all.lazy.map(\.locks.replicas.view.epoch).min() ?? .max,
+            lockService.intents.oldestEpoch)
     }
 
     var replicaSets: [ReplicaSet] {
@@ -341,14 +411,18 @@ extension Coordination: InFlightRequests {
             $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
         }
             <= min(startedNs, .max - 1) || logs.isLogging(in: positions, startedNs: startedNs)
-            || intents.doubtCount > 0 && intents.containsKey(in: positions)
-            || branches.all.contains {
+            || lockService.intents.doubtCount > 0 && lockService.intents.containsKey(in: positions)
+            || participant.branches.all.contains {
                 $0.startedNs <= startedNs && positions.contains($0.key.position)
             }
     }
 
+    func logsSettledEpoch(_ routing: Routing) -> UInt64 {
+        logs.settledEpoch(routing, lockService.keyLocks)
+    }
+
     func mayCommitWrite(to key: ObjectKey) -> Bool {
-        branches.contains(key) || intents.contains(key) || keyLocks.claimsEndNs(on: key) != nil
-            || logs.isInUse(key)
+        participant.branches.contains(key) || lockService.intents.contains(key)
+            || lockService.keyLocks.claimsEndNs(on: key) != nil || logs.isInUse(key)
     }
 }

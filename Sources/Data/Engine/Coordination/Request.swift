@@ -115,6 +115,12 @@ public struct Request: Sendable {
         return operation.alwaysLocks
     }
 
+    /// Whether the node that has forwarded it may try another replica.
+    var canRunElsewhere: Bool {
+        guard case .peer = origin else { return false }
+        return operation.transactionStep == nil || claim != nil
+    }
+
     /// Only a client's own node forwards its commands, so that none travels in circles.
     var mayBeForwarded: Bool {
         switch origin {

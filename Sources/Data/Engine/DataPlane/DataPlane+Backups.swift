@@ -19,7 +19,7 @@ extension DataPlane {
         var state = CutState()
         if context.routing.unverified.unservedCount > 0 {
             state.obstacle = "it has unverified partitions"
-        } else if !coordination.intents.isEmpty {
+        } else if !coordination.lockService.intents.isEmpty {
             state.obstacle = "a prepared transaction is not resolved"
         } else if coordination.logs.all.contains(where: { !$0.replica.isSettled }) {
             state.obstacle = "a partition log is not applied"

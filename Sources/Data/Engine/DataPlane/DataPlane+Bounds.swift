@@ -26,7 +26,7 @@ extension DataPlane {
 
     mutating func tickBounds() {
         store.countBounded(&context)
-        for (number, reply) in exchange(&coordination.evictionReplies, with: []) {
+        for (number, reply) in exchange(&coordination.replies.evictionReplies, with: []) {
             let isEvicted = reply.isError ? nil : reply == .integer(1)
             if let spared = eviction.finish(number, isEvicted: isEvicted, &store, &context) {
                 maintenance.expire(spared, &store, &context)
@@ -55,13 +55,14 @@ extension DataPlane {
         {
             let replicas = context.routing.replicas(of: victim.key)
             guard replicas.isServedHere else {
-                coordination.evictionReplies.append((number, CoordinationError.topologyChanging))
+                coordination.replies.evictionReplies.append(
+                    (number, CoordinationError.topologyChanging))
                 continue
             }
             if injected(.evictsLocally), let handle = store.peek(victim.key), store.isIdle(handle) {
                 store.purge(handle: handle, &context)
                 context.emit(KeyChange(key: victim.key, events: [.evicted]), after: .none)
-                coordination.evictionReplies.append((number, .integer(1)))
+                coordination.replies.evictionReplies.append((number, .integer(1)))
                 continue
             }
             submit(.evict(version: victim.version), on: victim.key, as: .eviction(number), replicas)

@@ -6,7 +6,9 @@ extension DataPlane {
     private static let expiriesPerTickMax = 1000
 
     mutating func follow(_ interest: FeedInterest) {
-        if interest.tracks, !context.feed.tracks { coordination.noteWritesInFlight() }
+        if interest.tracks, !context.feed.tracks {
+            coordination.replies.noteWritesInFlight(coordination.writes)
+        }
         if !interest.wantsExpiry { store.expiryTimers = ExpiryTimers() }
         context.feed = interest
     }

@@ -22,7 +22,8 @@ extension DataPlane {
             blocking.receive(message, from: node, link: link, &store, &context)
         case .bound(let message): eviction.receive(message, from: node, &context)
         case .log(let message):
-            coordination.receive(message, from: node, link: link, header, &store, &context)
+            coordination.receiveLogMessage(
+                message, from: node, link: link, header, &store, &context)
         case .handoff, .tree, .hintsWanted:
             maintenance.serve(
                 message, from: node, link: link, header, coordination, &store, &context)

@@ -111,7 +111,8 @@ extension DataPlane {
             switch report {
             case .finished(let token, let outcome):
                 switch token.owner {
-                case .coordination: coordination.finishHintTask(token, outcome, &context)
+                case .coordination:
+                    coordination.replicaService.finishHintTask(token, outcome, &context)
                 case .maintenance: maintenance.finishHintTask(token, outcome, &context)
                 }
             case .dropped(let node, let partition):

@@ -54,7 +54,7 @@ public struct DataPlane: Sendable {
         case .transactionRecovered(let id, let outcome):
             coordination.noteRecovered(id, isResolved: outcome == .resolved, &store, &context)
         case .leaseRenewed(let id, let ms): coordination.renewLease(of: id, ms: ms, context.now)
-        case .intentsFound(let records): coordination.intents.restore(records, &context)
+        case .intentsFound(let records): coordination.lockService.intents.restore(records, &context)
         case .requestTimeoutChanged(let ms): context.settings.requestTimeoutMs = ms
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
@@ -185,17 +185,17 @@ public struct DataPlane: Sendable {
     /// - Parameter add: receives the batch's changes other than the `write` effects.
     public mutating func closeBatch(adding add: (WriteBatch.Change) -> Void) -> UInt64? {
         if context.batches.hasStores { store.finishBatch(adding: add, &context) }
-        coordination.intents.finishBatch(adding: add)
+        coordination.lockService.intents.finishBatch(adding: add)
         return context.batches.close()
     }
 
     /// The prepared writes of a transaction that this shard has stored.
     public func intents(of id: TransactionID) -> [TransactionDecision.Write] {
-        coordination.intents.writes(of: id)
+        coordination.lockService.intents.writes(of: id)
     }
 
     /// The transactions whose intents wait for a decision.
-    public var inDoubtCount: Int { coordination.intents.doubtCount }
+    public var inDoubtCount: Int { coordination.lockService.intents.doubtCount }
 
     // MARK: Peer liveness
 

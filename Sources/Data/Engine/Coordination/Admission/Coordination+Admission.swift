@@ -1,12 +1,14 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletReplication
 
-/// The shard-wide conditions for running a command: bounds, barriers and turns.
+/// The conditions for running a command: bounds, barriers, turns and probes.
 extension Coordination {
     /// A decision about held writes normally takes a few round trips.
     private static let heldMsMax: UInt32 = 1000
@@ -68,8 +70,8 @@ extension Coordination {
             gate.askIfNeeded(&context)
             return .epochGate
         }
-        if !isPart, !transactions.isEmpty, case let slot = request.key.position.slot,
-            transactions.isRunning(slot)
+        if !isPart, !replies.transactions.isEmpty, case let slot = request.key.position.slot,
+            replies.transactions.isRunning(slot)
         {
             return .transaction(slot: slot)
         }
@@ -148,7 +150,7 @@ extension Coordination {
                 case .peer: break
                 }
             }
-            recheckBusySteps(in: lane, leaving: .nextPass, &context)
+            lockService.recheckBusySteps(in: lane, leaving: .nextPass, &logs, &queues, &context)
             advance(lane, Turn(isGranted: true), &store, &context)
         }
         heavyWork.endTurn(
@@ -163,5 +165,68 @@ extension Coordination {
         let handle = store.peek(request.key)
         let size = handle.map { store.size(of: $0, isPassSpent: false) } ?? 0
         return (request.operation.workload(onValueOf: size), handle != nil)
+    }
+
+    // MARK: Probes
+
+    /// Nil if the command need not wait for a probe: see `FailedWrites`.
+    ///
+    /// - Parameter replicas: nil for a linearizable key.
+    @inline(never)
+    mutating func probeQuorum(
+        before command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet?,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step? {
+        let (request, nowMs) = (command.request, context.now.wallMs)
+        guard request.operation.kind == .readModifyWrite, request.claim?.mayWrite != false,
+            !request.operation.isReinsertion,
+            !context.isSpaceExhausted, let subject = FailedWrites.subject(of: request, replicas),
+            let state = replies.failedWrites[subject],
+            store.withObject(handle, { $0.needsCollections && !$0.isExpired(nowMs: nowMs) })
+        else { return nil }
+        if case .confirmed = state { return nil }
+        if lockService.rejectIfBusy(request, &logs, &replies, &context) { return .done }
+        if state == .failed(command: command.sequence) {
+            rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
+            return .done
+        }
+        // A probe would take the dots that an open branch has reserved.
+        guard case .failed = state, !participant.branches.contains(request.key), !isFull else {
+            return .wait(.retry)
+        }
+        var probe = command
+        probe.request.origin = .probe(subject: subject)
+        guard let replicas else {
+            replies.failedWrites.beginProbe(
+                of: subject, for: command.sequence, nowNs: context.now.monotonicNs)
+            logs.probe(probe, handle, &queues, &replies, &store, &context)
+            return .wait(.retry)
+        }
+        return sendProbe(probe, of: subject, handle, replicas, &store, &context)
+            ? .wait(.retry) : nil
+    }
+
+    /// Returns false if a probe cannot tell more than `WriteOutlook` does.
+    private mutating func sendProbe(
+        _ probe: PendingCommand, of subject: UInt64, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        var needs = WriteNeeds(.probe, of: probe.request.operation)
+        // It takes the path of a pop, also on a single node.
+        needs.consumes = true
+        let size = store.withObject(handle) { $0.payloadSize }
+        guard
+            WriteOutlook(probe.request, needs, size: size, replicas, &context).unreachableError
+                == nil,
+            WriteOutlook.hasSpace(for: probe.request, needs, size: size, &context)
+        else { return false }
+        replies.failedWrites.beginProbe(
+            of: subject, for: probe.sequence, nowNs: context.now.monotonicNs)
+        context.counters.writes += 1
+        let (record, _) = store.apply(.probe, to: handle, &context)
+        send(
+            record, .ok, for: probe, isOverwrite: false, needs, size: size, handle, replicas,
+            context.routing.unreachedPlaces(of: replicas), &store, &context)
+        return true
     }
 }

@@ -1,4 +1,6 @@
+internal import MartletMembership
 internal import MartletPlacement
+internal import MartletRecords
 internal import MartletReplication
 
 /// The collections whose last write was stored here and then missed its quorum.
@@ -70,5 +72,18 @@ struct FailedWrites: Sendable {
 
     mutating func tick(nowNs: UInt64) {
         if !states.isEmpty, nowNs >= lastFailureNs + Self.retentionNs { states = [:] }
+    }
+
+    func awaitsProbe(_ request: Request, _ context: inout ShardContext) -> Bool {
+        let isLogged = context.routing.access(to: request.key).isLogged
+        return Self.subject(of: request, isLogged ? nil : context.routing.replicas(of: request.key))
+            .flatMap { states[$0] } != nil
+    }
+
+    /// Nil for decisions, which are idempotent, and at a fallback, which pops nothing.
+    static func subject(of request: Request, _ replicas: ReplicaSet?) -> UInt64? {
+        guard request.key.database != .system, replicas?.isHeldHere != false else { return nil }
+        return FailedWrites.subject(
+            request.key.position, replicas.map { request.writeRequirement(among: $0.primaries) })
     }
 }

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRESP
 
@@ -28,7 +29,7 @@ extension Coordination {
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if context.isSpaceExhausted, Self.needsDisk(evaluation, handle, store, context),
-            refuseOnFullDisk(command.request, &context)
+            replies.refuseOnFullDisk(command.request, &context)
         {
             return
         }
@@ -53,7 +54,8 @@ extension Coordination {
                 context.counters.noteLookup(isFound: isFound)
             }
             // It writes nothing now, but what it wrote before the flush may have been read.
-            if !repeated.isEmpty, repeated.contains(origin), command.request.operation.mayKeepValue
+            if !replies.repeated.isEmpty, replies.repeated.contains(origin),
+                command.request.operation.mayKeepValue
             {
                 reply = CoordinationError.abandoned
             }
@@ -72,5 +74,32 @@ extension Coordination {
     ) -> Bool {
         if case .write = evaluation { return true }
         return store.batch(of: handle) > context.batches.written
+    }
+
+    /// The error for a command that a fallback coordinator knows too little for.
+    ///
+    /// A key without hints is unknown, not absent. Deletions and expiry times must supersede the
+    /// current value, or it would return with the primaries. A blind write needs neither.
+    @inline(__always)
+    static func fallbackError(
+        _ request: Request, _ evaluation: Evaluation, _ handle: CacheHandle,
+        as shown: ObjectSnapshot? = nil, hasPrimary: Bool, _ store: inout ReplicaStore
+    ) -> Reply? {
+        guard store.isFallbackCopy(handle), !hasPrimary else { return nil }
+        var isUnknown = shown?.object.isUnknown ?? store.isUnknown(of: handle)
+        if injected(.standInGuesses) { isUnknown = false }
+        if isUnknown, request.operation.readsReplicas { return CoordinationError.unknownKey }
+        guard case .write(_, .plain(let mutation)) = evaluation else { return nil }
+        return mutation.needsCurrentValue ? CoordinationError.needsPrimary : nil
+    }
+}
+
+extension Mutation {
+    fileprivate var needsCurrentValue: Bool {
+        switch self {
+        case .assign, .increment, .incrementDecimal: false
+        case .setDeadline, .delete, .vacate, .replace: true
+        case .edit(let edits): edits.isRemoval
+        }
     }
 }

@@ -14,23 +14,31 @@ internal import MartletReplication
 ///
 /// Refused commands keep their place in the lane, and go with the next batch. If a later command
 /// has run meanwhile, they fail instead.
-extension Coordination {
+///
+/// The methods that can end a batch return its lane if they have, for the caller to advance.
+extension Forwarding {
     /// Sends the front of the lane to one node. Returns false after rejecting the head.
-    mutating func forwardBatch(of lane: LaneID, _ context: inout ShardContext) -> Bool {
+    mutating func forwardBatch(
+        of lane: LaneID, _ conditions: NodeConditions, _ logs: inout PartitionLogs,
+        _ queues: inout KeyQueues, _ replies: inout Replies, _ context: inout ShardContext
+    ) -> Bool {
         let head = queues.head(of: lane)
-        guard let node = coordinator(for: head, queues[lane].batch.coordinator, &context) else {
+        guard
+            let node = coordinator(
+                for: head, queues[lane].batch.coordinator, conditions, &logs, &queues, &context)
+        else {
             if queues[head].forward == 0 { context.counters.forwards += 1 }
-            rejectUnasked(dequeue(head), mayHaveRun: false, &context)
+            replies.rejectUnasked(dequeue(head, &queues), mayHaveRun: false, &context)
             return false
         }
         queues.park(lane, .forwardedBatch)
         queues[batchOf: lane].openPass = context.pass
         var next: EntryID? = head
         while let id = next, queues[lane].batch.inFlightCount < ForwardedBatch.countMax,
-            queues.isCleared(id), !forwarding.hasRefused(queues[id].forward, node)
+            queues.isCleared(id), !hasRefused(queues[id].forward, node)
         {
             queues[batchOf: lane].inFlightCount += 1
-            send(id, to: node, &context)
+            send(id, to: node, &queues, &context)
             next = queues.next(after: id)
         }
         invariant(queues[lane].batch.inFlightCount > 0, "a batch is empty")
@@ -38,33 +46,39 @@ extension Coordination {
     }
 
     /// Adds the lane's new last command to the batch, if that is still in the same frame.
-    mutating func extendBatch(of lane: LaneID, with id: EntryID, _ context: inout ShardContext) {
-        if injected(.forwardsOutOfOrder), let node = coordinator(for: id, nil, &context) {
+    mutating func extendBatch(
+        of lane: LaneID, with id: EntryID, _ conditions: NodeConditions,
+        _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) {
+        if injected(.forwardsOutOfOrder),
+            let node = coordinator(for: id, nil, conditions, &logs, &queues, &context)
+        {
             queues[batchOf: lane].inFlightCount += 1
-            return send(id, to: node, &context)
+            return send(id, to: node, &queues, &context)
         }
         let (batch, first) = (queues[lane].batch, queues[queues.head(of: lane)].forward)
         guard batch.openPass == context.pass, batch.inFlightCount < ForwardedBatch.countMax,
             batch.inFlightCount == queues[lane].commands.count - 1,
-            let node = forwarding.requests.look(first, { $0?.last?.node }),
+            let node = requests.look(first, { $0?.last?.node }),
             context.routing.canReach(node)
         else { return }
         queues[batchOf: lane].inFlightCount += 1
-        send(id, to: node, &context)
+        send(id, to: node, &queues, &context)
     }
 
     /// The fastest reachable primary, or else fallback, that has not refused the command.
     private mutating func coordinator(
         for id: EntryID, _ preferred: NodeNumber?, except slow: NodeNumber? = nil,
+        _ conditions: NodeConditions, _ logs: inout PartitionLogs, _ queues: inout KeyQueues,
         _ context: inout ShardContext
     ) -> NodeNumber? {
         if let host = branchHost(for: queues[id].command.request, &context) { return host }
-        if let partition = loggedPartition(of: id, &context) {
+        if let partition = loggedPartition(of: id, &logs, &queues, &context) {
             // A second node would run for leader.
-            return slow == nil ? presumedLeader(of: partition, &context) : nil
+            return slow == nil ? logs.presumedLeader(of: partition, conditions, &context) : nil
         }
         let replicas = context.routing.replicas(of: queues[id].command.request.key)
-        var order = forwarding.latencies.order(of: replicas, from: 0, doesFade: true, &context)
+        var order = latencies.order(of: replicas, from: 0, doesFade: true, &context)
         if order.count == 0 {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
@@ -74,10 +88,10 @@ extension Coordination {
         var (best, full): (NodeNumber?, NodeNumber?)
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]
-            guard node != slow, !forwarding.hasRefused(queues[id].forward, node) else { continue }
+            guard node != slow, !hasRefused(queues[id].forward, node) else { continue }
             // Only as a last resort: it still takes transactions that add no data.
             if isBegin,
-                forwarding.branchHosts.isFull(node, nowNs: context.now.monotonicNs)
+                branchHosts.isFull(node, nowNs: context.now.monotonicNs)
                     || context.fullPeers.low.contains(node)
             {
                 full = full ?? node
@@ -91,9 +105,10 @@ extension Coordination {
 
     /// The command's partition, if its key is linearizable.
     @inline(__always)
-    private mutating func loggedPartition(of id: EntryID, _ context: inout ShardContext)
-        -> PartitionID?
-    {
+    private mutating func loggedPartition(
+        of id: EntryID, _ logs: inout PartitionLogs, _ queues: inout KeyQueues,
+        _ context: inout ShardContext
+    ) -> PartitionID? {
         guard !logs.all.isEmpty, case let key = queues[id].command.request.key,
             context.routing.access(to: key).isLogged
         else { return nil }
@@ -103,16 +118,18 @@ extension Coordination {
     /// The reachable node that has the branch, if the request is a step of this node's transaction.
     @inline(__always)
     func branchHost(for request: Request, _ context: inout ShardContext) -> NodeNumber? {
-        guard request.isTransactionStep, let host = forwarding.branchHosts.host(for: request)
+        guard request.isTransactionStep, let host = branchHosts.host(for: request)
         else { return nil }
         return context.routing.canReach(host) ? host : nil
     }
 
-    private mutating func send(_ id: EntryID, to node: NodeNumber, _ context: inout ShardContext) {
+    private mutating func send(
+        _ id: EntryID, to node: NodeNumber, _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) {
         if queues[id].forward == 0 {
             context.counters.forwards += 1
-            forwarding.hedgeBudget.noteRead()
-            queues.setForward(forwarding.requests.insert(ForwardRequest(entry: id)), of: id)
+            hedgeBudget.noteRead()
+            queues.setForward(requests.insert(ForwardRequest(entry: id)), of: id)
         }
         let (request, number) = (queues[id].command.request, queues[id].forward)
         let (nowNs, deadlineNs) = (context.now.monotonicNs, queues[id].command.deadlineNs)
@@ -120,19 +137,19 @@ extension Coordination {
         var consistency = request.consistency.forPeer(
             replicas, timeoutMs: context.remainingMs(until: deadlineNs))
         // Reads are numbered too: a duplicate would show what was written after it.
-        forwarding.lastSequence += 1
-        consistency.sequence = forwarding.lastSequence
+        lastSequence += 1
+        consistency.sequence = lastSequence
         var endsNs = nowNs
         if request.operation.kind != .read {
             // Leaves time for a second coordinator, and caps the cost of a broken connection.
             let leftNs = deadlineNs - min(nowNs, deadlineNs)
             let portionNs = min(leftNs - leftNs / 4, 5_000_000_000)
             // Zero has always passed. The refusal brings a reading of the node's clock.
-            let remoteNs = forwarding.clocks.leastNs(node, nowNs: nowNs)
+            let remoteNs = clocks.leastNs(node, nowNs: nowNs)
             consistency.beginByNs = remoteNs.map { $0 + portionNs } ?? 0
             if remoteNs != nil { endsNs += portionNs }
         }
-        let isSecondTry = forwarding.requests.update(number) { forward in
+        let isSecondTry = requests.update(number) { forward in
             forward.earlier = forward.last
             forward.last = .init(node: node, atNs: nowNs, isSecondTry: forward.wasLate)
             forward.endsNs = endsNs
@@ -149,24 +166,24 @@ extension Coordination {
                 key: request.key.bytes, operation: operation, database: request.key.database
             ).forwardedArguments)
         context.send(message, to: node, about: replicas)
-        _ = forwarding.latencies.noteRequest(to: node, nowNs: nowNs)
-        if id == queues.head(of: queues[id].lane) { scheduleHedge(of: id, nowNs: nowNs) }
+        _ = latencies.noteRequest(to: node, nowNs: nowNs)
+        if id == queues.head(of: queues[id].lane) { scheduleHedge(of: id, nowNs: nowNs, &queues) }
     }
 
     // MARK: Responses
 
     mutating func finishForward(
-        _ responseID: UInt64, _ bytes: [UInt8], from node: NodeNumber, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
+        _ responseID: UInt64, _ bytes: [UInt8], from node: NodeNumber, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ context: inout ShardContext
+    ) -> LaneID? {
         let (number, nowNs) = (responseID & ~ForwardRequest.secondTry, context.now.monotonicNs)
         // A late response.
-        guard forwarding.isInFlight(number),
-            let (id, askedNs, other) = forwarding.requests.update(
+        guard isInFlight(number),
+            let (id, askedNs, other) = requests.update(
                 number, { ($0.entry, $0.remove(node), $0.last) })
-        else { return }
+        else { return nil }
         if let askedNs {
-            forwarding.latencies.noteResponse(node, askedNs: askedNs, nowNs: nowNs)
+            latencies.noteResponse(node, askedNs: askedNs, nowNs: nowNs)
             if let other, other.atNs < askedNs { context.counters.hedgesWon += 1 }
         }
         var parser = ReplyParser.betweenNodes
@@ -174,28 +191,29 @@ extension Coordination {
         let origin = queues[id].command.request.origin
         if case .reply(let reply) = parser.next() {
             if queues[id].command.request.isTransactionStep {
-                forwarding.branchHosts.note(
-                    reply, to: queues[id].command.request, from: node, nowNs: nowNs)
+                branchHosts.note(reply, to: queues[id].command.request, from: node, nowNs: nowNs)
             }
-            respond(to: origin, reply.withOutcomes, &context)
+            replies.respond(to: origin, reply.withOutcomes, &context)
         } else {
-            respond(to: origin, .error("ERR", .unknown, "a peer's answer was malformed"), &context)
+            replies.respond(
+                to: origin, .error("ERR", .unknown, "a peer's answer was malformed"), &context)
         }
         queues[batchOf: queues[id].lane].coordinator = node
-        leaveBatch(id, mayHaveRun: true, &store, &context)
+        return leaveBatch(id, mayHaveRun: true, &queues, &replies, &context)
     }
 
     /// - Parameter refusal: nil if the connection broke, so that the command may have run.
     mutating func failForward(
         _ responseID: UInt64, at node: NodeNumber, _ refusal: PeerMessage.Refusal?,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
+        _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) -> LaneID? {
         let (number, nowNs) = (responseID & ~ForwardRequest.secondTry, context.now.monotonicNs)
         // A late or repeated refusal.
-        guard var forward = forwarding.requests[number],
+        guard var forward = requests[number],
             refusal == nil || forward.expects(responseID, from: node), forward.remove(node) != nil
-        else { return }
-        forwarding.latencies.noteResponse(node, askedNs: nil, nowNs: nowNs)
+        else { return nil }
+        latencies.noteResponse(node, askedNs: nil, nowNs: nowNs)
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
         let command = queues[id].command
         forward.isLost = refusal == nil && command.request.operation.kind != .read
@@ -209,109 +227,118 @@ extension Coordination {
             // The node's clock was not known well, or this node's topology was too old.
             let mayRetry = (refusal == .late || refusal == .epoch) && !forward.wasLate
             if refusal == .locked {
-                extendTimeouts(
+                queues.extendTimeouts(
                     in: lane, by: max(context.settings.requestTimeoutMs, 100), context.now)
             } else if mayRetry {
                 forward.wasLate = true
             } else {
-                if let partition = loggedPartition(of: id, &context) {
-                    logs.all[partition.index].avoid(node, untilNs: nowNs + Self.refusalNs)
+                if let partition = loggedPartition(of: id, &logs, &queues, &context) {
+                    logs.all[partition.index].avoid(node, untilNs: nowNs + PartitionLogs.refusalNs)
                 } else {
                     forward.refusedBy.append(node)
                 }
-                forwarding.branchHosts.forget(command.request)
+                branchHosts.forget(command.request)
             }
         }
-        _ = forwarding.requests.update(number) { $0 = forward }
+        _ = requests.update(number) { $0 = forward }
         // A hedged read is still in flight at another node.
-        guard forward.last == nil else { return }
+        guard forward.last == nil else { return nil }
         // With a new ID, a duplicate of this refusal cannot refuse the next attempt.
-        if refusal == .locked, let recalled = forwarding.requests.remove(number) {
-            queues.setForward(forwarding.requests.insert(recalled), of: id)
+        if refusal == .locked, let recalled = requests.remove(number) {
+            queues.setForward(requests.insert(recalled), of: id)
         }
         queues[batchOf: lane].openPass = nil
         if forward.isLost {
-            expireForward(id, &store, &context)
+            return expireForward(id, &queues, &replies, &context)
         } else if command.sequence < queues[lane].batch.passedSequence {
-            rejectAsOvertaken(command.request.origin, &context)
-            leaveBatch(id, mayHaveRun: false, &store, &context)
+            rejectAsOvertaken(command.request.origin, &replies, &context)
+            return leaveBatch(id, mayHaveRun: false, &queues, &replies, &context)
         } else {
             queues[batchOf: lane].inFlightCount -= 1
-            advanceIfBatchHasEnded(lane, &store, &context)
+            return laneIfBatchHasEnded(lane, &queues)
         }
     }
 
     /// Times out a command in flight. A lost write ends as soon as it can no longer start.
     mutating func expireForward(
-        _ id: EntryID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
+        _ id: EntryID, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) -> LaneID? {
         let command = queues[id].command
-        guard let forward = forwarding.requests[queues[id].forward] else {
+        guard let forward = requests[queues[id].forward] else {
             fatalError("the command was not forwarded")
         }
         let dueNs = min(command.deadlineNs, forward.isLost ? forward.endsNs : .max)
-        guard context.now.monotonicNs >= dueNs else { return queues.setTimer(of: id, atNs: dueNs) }
+        guard context.now.monotonicNs >= dueNs else {
+            queues.setTimer(of: id, atNs: dueNs)
+            return nil
+        }
         for case let attempt? in [forward.last, forward.earlier] {
             context.noteTimeout(of: attempt.node)
         }
-        rejectUnasked(command, mayHaveRun: true, &context)
-        leaveBatch(id, mayHaveRun: command.request.operation.kind != .read, &store, &context)
+        replies.rejectUnasked(command, mayHaveRun: true, &context)
+        return leaveBatch(
+            id, mayHaveRun: command.request.operation.kind != .read, &queues, &replies, &context)
     }
 
     /// Removes an answered command. If it may have run, the refused ones before it must not.
     private mutating func leaveBatch(
-        _ id: EntryID, mayHaveRun: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
+        _ id: EntryID, mayHaveRun: Bool, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) -> LaneID? {
         let (lane, nowNs) = (queues[id].lane, context.now.monotonicNs)
         let head = queues.head(of: lane)
         if mayHaveRun {
             var next: EntryID? = head
             while let earlier = next, earlier != id {
                 next = queues.next(after: earlier)
-                guard !forwarding.isInFlight(queues[earlier].forward) else { continue }
-                rejectAsOvertaken(dequeue(earlier).request.origin, &context)
+                guard !isInFlight(queues[earlier].forward) else { continue }
+                rejectAsOvertaken(dequeue(earlier, &queues).request.origin, &replies, &context)
             }
             let passed = max(queues[lane].batch.passedSequence, queues[id].command.sequence)
             queues[batchOf: lane].passedSequence = passed
         }
-        forwarding.stopWaiting(for: queues[id].forward, nowNs: nowNs)
-        _ = dequeue(id)
+        stopWaiting(for: queues[id].forward, nowNs: nowNs)
+        _ = dequeue(id, &queues)
         queues[batchOf: lane].inFlightCount -= 1
         if let first = queues[lane].commands.first, first != head {
-            scheduleHedge(of: first, nowNs: nowNs)
+            scheduleHedge(of: first, nowNs: nowNs, &queues)
         }
-        advanceIfBatchHasEnded(lane, &store, &context)
+        return laneIfBatchHasEnded(lane, &queues)
     }
 
-    private mutating func advanceIfBatchHasEnded(
-        _ lane: LaneID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        guard queues[lane].batch.inFlightCount == 0 else { return }
+    private func laneIfBatchHasEnded(_ lane: LaneID, _ queues: inout KeyQueues) -> LaneID? {
+        guard queues[lane].batch.inFlightCount == 0 else { return nil }
         queues.clear(lane, through: nil)
-        advance(lane, Turn(), &store, &context)
+        return lane
     }
 
-    private mutating func rejectAsOvertaken(_ origin: Request.Origin, _ context: inout ShardContext)
-    {
+    private mutating func rejectAsOvertaken(
+        _ origin: Request.Origin, _ replies: inout Replies, _ context: inout ShardContext
+    ) {
         context.counters.overloads += 1
-        respond(to: origin, CoordinationError.overtaken, &context)
+        replies.respond(to: origin, CoordinationError.overtaken, &context)
     }
 
     // MARK: Hedging
 
     /// Only a read at the head of its lane is hedged: two coordinators would make a write twice.
-    private mutating func scheduleHedge(of head: EntryID, nowNs: UInt64) {
+    private mutating func scheduleHedge(of head: EntryID, nowNs: UInt64, _ queues: inout KeyQueues)
+    {
         let number = queues[head].forward
         guard queues[head].command.request.operation.kind == .read,
-            let node = forwarding.requests.look(number, { $0?.last?.node })
+            let node = requests.look(number, { $0?.last?.node })
         else { return }
-        let slowNs = forwarding.latencies.slowNs(of: node)
-        forwarding.hedgeTimes.schedule(number, atNs: nowNs + slowNs, nowNs: nowNs)
+        let slowNs = latencies.slowNs(of: node)
+        hedgeTimes.schedule(number, atNs: nowNs + slowNs, nowNs: nowNs)
     }
 
     /// Asks a second coordinator for a slow read, if its whole batch only reads.
-    mutating func hedgeForward(_ number: UInt64, _ context: inout ShardContext) {
-        guard let forward = forwarding.requests[number] else { fatalError("the command has ended") }
+    mutating func hedgeForward(
+        _ number: UInt64, _ conditions: NodeConditions, _ logs: inout PartitionLogs,
+        _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) {
+        guard let forward = requests[number] else { fatalError("the command has ended") }
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
         // It has been refused, hedged or passed since this was scheduled.
         guard let slow = forward.last?.node, forward.earlier == nil, forward.refusedBy.isEmpty,
@@ -320,29 +347,36 @@ extension Coordination {
         else { return }
         var (batch, next) = ([EntryID](), EntryID?.some(id))
         while let member = next, batch.count < queues[lane].batch.inFlightCount {
-            if forwarding.isInFlight(queues[member].forward) { batch.append(member) }
+            if isInFlight(queues[member].forward) { batch.append(member) }
             next = queues.next(after: member)
         }
         guard batch.allSatisfy({ queues[$0].command.request.operation.kind == .read }),
-            let node = coordinator(for: id, nil, except: slow, &context)
+            let node = coordinator(for: id, nil, except: slow, conditions, &logs, &queues, &context)
         else { return }
         let nowNs = context.now.monotonicNs
-        guard forwarding.hedgeBudget.spend() else {
+        guard hedgeBudget.spend() else {
             context.counters.hedgesDenied += 1
             let retryNs = nowNs + PeerLatencies.hedgeRetryNs
-            return forwarding.hedgeTimes.schedule(number, atNs: retryNs, nowNs: nowNs)
+            return hedgeTimes.schedule(number, atNs: retryNs, nowNs: nowNs)
         }
         context.counters.hedges += 1
         // The later reads might show less than this one, so they wait for the next batch. New IDs
         // make their responses late.
         for other in batch.dropFirst() {
-            forwarding.stopWaiting(for: queues[other].forward, nowNs: nowNs)
-            if let recalled = forwarding.requests.remove(queues[other].forward) {
-                queues.setForward(forwarding.requests.insert(recalled), of: other)
+            stopWaiting(for: queues[other].forward, nowNs: nowNs)
+            if let recalled = requests.remove(queues[other].forward) {
+                queues.setForward(requests.insert(recalled), of: other)
             }
         }
         queues[batchOf: lane].inFlightCount = 1
         queues[batchOf: lane].openPass = nil
-        send(id, to: node, &context)
+        send(id, to: node, &queues, &context)
+    }
+
+    /// Takes a command out of its lane, with what is kept here about it.
+    @inline(__always)
+    mutating func dequeue(_ id: EntryID, _ queues: inout KeyQueues) -> PendingCommand {
+        if queues[id].forward != 0 { discard(queues[id].forward) }
+        return queues.remove(id)
     }
 }

@@ -38,7 +38,7 @@ extension Coordination {
     mutating func admit(
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if !branches.isEmpty, takeStep(request, &store, &context) { return }
+        if !participant.branches.isEmpty, takeStep(request, &store, &context) { return }
         // A loop that has just stalled is behind only until the gate opens again.
         if admission.isLoopBehind, gate.isOpen(&context), !request.endsTransaction {
             context.counters.delayRefusals += 1
@@ -62,7 +62,11 @@ extension Coordination {
         let command = PendingCommand(
             request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
         // A transaction must not wait for another while it holds other keys.
-        if command.request.isTransactionStep, rejectIfBusy(command.request, &context) { return }
+        if command.request.isTransactionStep,
+            lockService.rejectIfBusy(command.request, &logs, &replies, &context)
+        {
+            return
+        }
         if let lane = queues.lane(for: command.request) {
             return join(lane, with: command, &store, &context)
         }
@@ -99,11 +103,13 @@ extension Coordination {
         throttleIfPostponed(request.origin, in: lane, &context)
         guard areAllCleared, barrier(before: request, &context) == nil else { return }
         queues.clear(lane, through: id)
-        if wait == .forwardedBatch { return extendBatch(of: lane, with: id, &context) }
+        if wait == .forwardedBatch {
+            return forwarding.extendBatch(of: lane, with: id, conditions, &logs, &queues, &context)
+        }
         // It may run without a lookup of its own, which the statistics count for each command.
         if replicas(of: request.key, &context).isHeldHere {
             if let handle = store.find(request.key, &context), store.arePagesCold(context.now) {
-                prefetchPages(for: command, handle, &store, &context)
+                prefetches.prefetchPages(for: command, handle, &store, &context)
             }
         } else if case .reading = queues[queues[lane].queue].state {
             context.counters.fallbackCommands += 1
@@ -161,7 +167,7 @@ extension Coordination {
     mutating func wake(_ line: Line, _ store: inout ReplicaStore, _ context: inout ShardContext) {
         for _ in 0..<queues.count(in: line) {
             guard let lane = queues.first(in: line) else { return }
-            recheckBusySteps(in: lane, leaving: line, &context)
+            lockService.recheckBusySteps(in: lane, leaving: line, &logs, &queues, &context)
             advance(lane, Turn(), &store, &context)
         }
     }
@@ -173,7 +179,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Step {
         if let step = checkAdmission(of: command, isCleared: isCleared, &context) { return step }
-        if branchHost(for: command.request, &context) != nil { return .forward }
+        if forwarding.branchHost(for: command.request, &context) != nil { return .forward }
         if context.routing.linearizable.isUsed,
             let step = attemptLogged(command, turn, &store, &context)
         {
@@ -199,7 +205,7 @@ extension Coordination {
         guard clockJudgement == .sound else {
             // This replica's intents block their keys until it has recovered them.
             if command.request.mayBeForwarded, command.request.isRecoveryStep,
-                !branches.contains(command.request.key),
+                !participant.branches.contains(command.request.key),
                 context.routing.canReachPrimary(of: replicas)
             {
                 return .forward
@@ -251,10 +257,12 @@ extension Coordination {
             respond(to: command.request.origin, TransactionStep.busy, &context)
             return .done
         }
-        if intents.doubtCount > 0, let step = awaitDecision(command.request, &context) {
+        if lockService.intents.doubtCount > 0,
+            let step = lockService.awaitDecision(command.request, &replies, &context)
+        {
             return step
         }
-        if !failedWrites.isEmpty,
+        if !replies.failedWrites.isEmpty,
             let step = probeQuorum(before: command, handle, replicas, &store, &context)
         {
             return step
@@ -262,7 +270,9 @@ extension Coordination {
         if command.request.isTransactionStep {
             return attemptStep(command, on: handle, replicas, &store, &context)
         }
-        if meetsTransaction(command.request), replicas.isHeldHere { return .lock(handle, replicas) }
+        if lockService.meetsTransaction(command.request), replicas.isHeldHere {
+            return .lock(handle, replicas)
+        }
         if command.request.needsRead(replicas) {
             let isAttached =
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
@@ -327,17 +337,20 @@ extension Coordination {
         case .wait(let line):
             park(lane, in: line, &context)
             return true
-        case .forward: return forwardBatch(of: lane, &context)
+        case .forward:
+            return forwarding.forwardBatch(of: lane, conditions, &logs, &queues, &replies, &context)
         case .lock(let handle, let replicas):
             let head = queues.head(of: lane)
-            if meetsTransaction(queues[head].command.request) {
-                queueBehindTransaction(head, &context)
+            if lockService.meetsTransaction(queues[head].command.request) {
+                lockService.queueBehindTransaction(head, &queues, &context)
             } else {
                 requireLock(for: head, &context)
             }
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .read(let handle, let replicas):
-            if keyLocks.claimCount > 0 { extendWaitOfClaim(queues.head(of: lane), context.now) }
+            if lockService.keyLocks.claimCount > 0 {
+                lockService.extendWaitOfClaim(queues.head(of: lane), context.now, &queues)
+            }
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .load(let ofHints):
             if isIdle, !startLoad(for: lane, ofHints: ofHints, &store, &context) { return false }
@@ -351,8 +364,7 @@ extension Coordination {
     /// Takes a command out of its lane, for the caller to evaluate or answer.
     @inline(__always)
     mutating func dequeue(_ id: EntryID) -> PendingCommand {
-        if queues[id].forward != 0 { forwarding.discard(queues[id].forward) }
-        return queues.remove(id)
+        forwarding.dequeue(id, &queues)
     }
 
     /// The replica set for a command that starts now.

@@ -92,11 +92,15 @@ extension Coordination {
         case .queue(let queue): resume(queue, token, handle, &store, &context)
         case .supersede(let overwrite): supersede(overwrite, handle, &store, &context)
         case .logged(let write):
-            apply(write, to: handle, &store, &context)
-            reviewLog(context.routing.partition(of: write.key), &store, &context)
+            logs.apply(write, to: handle, &storeWaiters, &queues, &replies, &store, &context)
+            logs.reviewLog(
+                context.routing.partition(of: write.key), &storeWaiters, &queues, &replies, &store,
+                &context)
         case .check where waiter.deadlineNs <= context.now.monotonicNs: timeOut(waiter, &context)
         // A late write is applied, since the costly part is done.
-        case .write, .check, .cellQuery: serve(waiter.work, handle, &store, &context)
+        case .write, .check, .cellQuery:
+            replicaService.serveLoaded(
+                waiter.work, handle, &lockService, &logs, &storeWaiters, &store, &context)
         case .copy(let id, let node, let record, let fetches):
             // A long copy must not be lost because its read has timed out.
             if reads.rounds[id]?.isDetached != false, !store.copies.incoming.isEmpty,
@@ -164,7 +168,7 @@ extension Coordination {
                 if case .unrepaired(let object, let copies) = failure, request.mayBeForwarded,
                     !context.routing.access(to: request.key).isLogged
                 {
-                    answerUnreadable(request, from: object, copies: copies, &context)
+                    replies.answerUnreadable(request, from: object, copies: copies, &context)
                 } else {
                     refuse(request, reply, refusal, &context)
                 }
@@ -198,7 +202,7 @@ extension Coordination {
         case .check(let link, let id, _), .cellQuery(let link, let id, _):
             context.refuse(id, refusal, link)
         case .copy(let id, let node, _, _): notices.post(.copyFailed(read: id, node), &context)
-        case .logged(let write): finish(write, isApplied: false, &context)
+        case .logged(let write): logs.finish(write, isApplied: false, &queues, &context)
         case .supersede(let overwrite): fail(overwrite, &context)
         }
     }

@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletRESP
 internal import MartletReplication
@@ -11,7 +12,12 @@ extension Coordination {
     {
         let (lane, deadlineNs) = (queues[id].lane, queues[id].command.deadlineNs)
         let (wait, queue) = (queues[lane].wait, queues[lane].queue)
-        if forwarding.isInFlight(queues[id].forward) { return expireForward(id, &store, &context) }
+        if forwarding.isInFlight(queues[id].forward) {
+            guard let lane = forwarding.expireForward(id, &queues, &replies, &context) else {
+                return
+            }
+            return advance(lane, Turn(), &store, &context)
+        }
         if outwaitTransaction(id, &store, &context) { return }
         guard deadlineNs <= context.now.monotonicNs, !outlivesTimeout(id, &store) else {
             queues.setTimer(of: id, atNs: deadlineNs)
@@ -96,13 +102,14 @@ extension Coordination {
                 let shortfall = isServed ? round.quorum.shortfall : nil
                 rejectRead(command, shortfall, round.replicas, &context)
             } else {
-                rejectUnasked(command, mayHaveRun: true, &context)
+                replies.rejectUnasked(command, mayHaveRun: true, &context)
             }
-        case .line(.transaction): rejectUnasked(command, mayHaveRun: true, &context)
-        case .forwardedBatch, .line(.ownWrite): rejectUnasked(command, mayHaveRun: false, &context)
-        case .line(.retry) where awaitsProbe(request, &context):
+        case .line(.transaction): replies.rejectUnasked(command, mayHaveRun: true, &context)
+        case .forwardedBatch, .line(.ownWrite):
+            replies.rejectUnasked(command, mayHaveRun: false, &context)
+        case .line(.retry) where replies.failedWrites.awaitsProbe(request, &context):
             rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
-        case .line(.retry) where intents.contains(request.key) || request.wasRefused:
+        case .line(.retry) where lockService.intents.contains(request.key) || request.wasRefused:
             rejectForQuorum(
                 request.origin,
                 .error("NOQUORUM", .notDone, "the key is held by a transaction that has not ended"),
@@ -114,9 +121,45 @@ extension Coordination {
             context.counters.quorumFailures += 1
             refuse(request, CoordinationError.epochUnconfirmed, .late, &context)
         case .line(.nextPass), .line(.disk):
-            if case .peer = request.origin { return dropLate(request.origin, &context) }
+            if case .peer = request.origin { return replies.dropLate(request.origin, &context) }
             context.counters.overloads += 1
             respond(to: request.origin, CoordinationError.noTurn, &context)
         }
+    }
+
+    /// A command's timer has run out. Returns whether it waits for a transaction, and gets more
+    /// time. Forwarded commands are refused instead, so that their sender grants that and sends
+    /// them again.
+    private mutating func outwaitTransaction(
+        _ id: EntryID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        let (command, lane) = (queues[id].command, queues[id].lane)
+        let (key, queue) = (command.request.key, queues[lane].queue)
+        guard context.routing.featureLevel >= .intents, command.request.locking != .exempt else {
+            return false
+        }
+        let isHeld =
+            lockService.intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
+            || precomputations.isPrecomputing(key)
+        guard case .peer = command.request.origin else {
+            guard isHeld, command.request.consistency.timeoutMs < KeyQueues.waitMsMax else {
+                return false
+            }
+            queues.extendTimeouts(
+                in: lane, by: max(context.settings.requestTimeoutMs, 100), context.now)
+            queues.setTimer(of: id, atNs: queues[id].command.deadlineNs)
+            return true
+        }
+        guard
+            isHeld
+                || lockService.keyLocks.claimsEndNs(on: key, except: command.request.claim?.id)
+                    != nil
+        else { return false }
+        for entry in queues.commands(in: lane) {
+            refuse(dequeue(entry).request, CoordinationError.lockTimeout, .locked, &context)
+        }
+        queues.close(lane)
+        if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
+        return true
     }
 }

@@ -25,10 +25,10 @@ extension Coordination {
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if change.isFlush { backlog.discardWrites() }
-        for slot in transactions.abandon(change) { pinnedSlots.unpin(slot) }
+        for slot in replies.transactions.abandon(change) { pinnedSlots.unpin(slot) }
         forwarding.forgetRefusals()
         interruptBranches(change, &store, &context)
-        interruptLogs(change, &context)
+        logs.interrupt(change, &queues, &replies, &context)
         if injected(.keepsOldReplicas), !change.isFlush { return }
         interruptWrites(change, &store, &context)
         interruptReads(where: { change.concerns($0.replicas) }, &store, &context)
@@ -109,8 +109,8 @@ extension Coordination {
         forwarding.forgetRefusals()
         guard !change.demoted.isEmpty else { return }
         let demoted = context.routing.change(of: change.demoted)
-        pinnedSlots.pin(transactions.pin(demoted), to: former)
-        let isConcerned = { [transactions] (position: Position) in
+        pinnedSlots.pin(replies.transactions.pin(demoted), to: former)
+        let isConcerned = { [transactions = replies.transactions] (position: Position) in
             demoted.concerns(position) && !transactions.isRunning(position.slot)
         }
         stopCoordinating(where: isConcerned, &store, &context)
@@ -122,7 +122,7 @@ extension Coordination {
         where isConcerned: (Position) -> Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        branches.shortenLeases(where: { isConcerned($0.key.position) }, context.now)
+        participant.branches.shortenLeases(where: { isConcerned($0.key.position) }, context.now)
         interruptReads(where: { isConcerned($0.key.position) }, &store, &context)
         interruptQueues(where: isConcerned, &store, &context)
         for write in writes.unanswered

@@ -14,6 +14,8 @@ struct KeyQueues: Sendable {
     /// Commands of one lane that one read serves. It bounds the work that is repeated when most of
     /// them turn out to need another read.
     static let servedMax = 4096
+    /// The longest wait for transactions.
+    static let waitMsMax: UInt32 = 60_000
 
     private var queues = Slab<KeyQueue>()
     private var lanes = Slab<KeyLane>()
@@ -315,6 +317,15 @@ struct KeyQueues: Sendable {
 
     mutating func restartTimeout(of id: EntryID, nowNs: UInt64) {
         entries[id].command.arrivedNs = nowNs
+    }
+
+    /// Leaves each of the lane's commands at least this long from now.
+    mutating func extendTimeouts(in lane: LaneID, by ms: UInt32, _ now: Now) {
+        for id in commands(in: lane) {
+            let waitedMs = (now.monotonicNs - entries[id].command.arrivedNs) / 1_000_000
+            let timeoutMs = min(UInt32(clamping: waitedMs + UInt64(ms)), Self.waitMsMax)
+            update(id) { $0.consistency.timeoutMs = max($0.consistency.timeoutMs, timeoutMs) }
+        }
     }
 
     /// Stops the timers that ran out before the current tick, and returns their commands in order

@@ -134,4 +134,16 @@ struct StoreWaiters: Sendable {
         }
         return late
     }
+
+    /// Resumes `work` once the cells that the entry lacks have come from `node`; false without
+    /// room.
+    mutating func awaitCells(
+        for work: StoreWaiters.Work, bytes: Int, of handle: CacheHandle, from node: NodeNumber,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        // The fetch has a timeout of its own, and no load has the number 0.
+        add(work, bytes: bytes, nowNs: context.now.monotonicNs) {
+            store.awaitCells(of: handle, from: node, for: $0, &context) ? 0 : nil
+        } != nil
+    }
 }

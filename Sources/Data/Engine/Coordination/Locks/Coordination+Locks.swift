@@ -4,6 +4,7 @@ internal import MartletInjection
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
+internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
@@ -24,7 +25,6 @@ struct HeldLocks: Sendable {
 /// The command always runs where it is coordinated. So when a replica fails, the round goes on
 /// without its lock, and no outcome is unknown.
 extension Coordination {
-
     /// The longest wait for a lock at a node that is suspect already.
     private static let suspectWaitNs: UInt64 = 100_000_000
 
@@ -65,10 +65,11 @@ extension Coordination {
         _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Bool {
         if injected(.overwritesLockedKeys) { return false }
-        guard !keyLocks.isEmpty, request.locking == .none, request.operation.kind == .blindWrite
+        guard !lockService.keyLocks.isEmpty, request.locking == .none,
+            request.operation.kind == .blindWrite
         else { return false }
-        return replicas.canLock && keyLocks.contains(request.key) && keptLocks[request.key] == nil
-            && context.isOrdered(request.key)
+        return replicas.canLock && lockService.keyLocks.contains(request.key)
+            && keptLocks[request.key] == nil && context.isOrdered(request.key)
     }
 
     /// Makes such a `SET` wait for a locking round, but no longer than the round waits for locks.
@@ -96,8 +97,8 @@ extension Coordination {
             queues.setTimer(of: id, atNs: min(command.deadlineNs, command.arrivedNs + waitNs))
             return false
         }
-        guard !meetsTransaction(request) else {
-            queueBehindTransaction(id, &context)
+        guard !lockService.meetsTransaction(request) else {
+            lockService.queueBehindTransaction(id, &queues, &context)
             return false
         }
         context.counters.lockTimeouts += 1
@@ -157,7 +158,8 @@ extension Coordination {
         locks.orderRequests(
             own: replicas.own, afterArbiters: request.locksArbiterFirst || isArbiterFull)
         locks.followsTransaction =
-            keyLocks.claimCount > 0 && keyLocks.claimsEndNs(on: request.key) != nil
+            lockService.keyLocks.claimCount > 0
+            && lockService.keyLocks.claimsEndNs(on: request.key) != nil
         // Nodes may disagree about the arbiter for long, and the key must stay writable.
         if request.wasRefused, request.locking != .claims, !locks.followsTransaction,
             context.routing.featureLevel >= .intents,
@@ -205,16 +207,10 @@ extension Coordination {
                     after: context.batches.left(of: hold))
                 continue
             }
-            let lock = KeyLocks.Lock(
-                owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
-                expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
-            guard keyLocks.admits(lock, on: round.key, at: context.routing.featureLevel) else {
-                keyLocks.trimLeases(on: round.key, ofAll: true, context.now)
-                notices.post(.ownLockRefused(round: id), &context)
-                continue
-            }
-            let isNew = keyLocks.add(lock, on: round.key)
-            invariant(isNew, "a round has locked its key twice")
+            guard
+                lockService.requestOwn(
+                    id, on: round.key, mode: mode, timeoutMs: timeoutMs, &context)
+            else { continue }
             if mode.claim != nil,
                 queues[round.queue].laneCount > 1
                     || queues[round.queue].waiting.first.map({ queues[$0].commands.count > 1 })
@@ -305,7 +301,7 @@ extension Coordination {
         guard !result.lockedPlaces.isEmpty else { return }
         let key = queues[result.queue].key
         guard keptLocks.isEmpty || keptLocks[key]?.round != result.id,
-            !branches.hasLocks(ofRound: result.id, on: key)
+            !participant.branches.hasLocks(ofRound: result.id, on: key)
         else { return }
         release(result.heldLocks, on: key, &store, &context)
     }
@@ -317,7 +313,7 @@ extension Coordination {
         guard !result.lockedPlaces.isEmpty else { return }
         let earlier = keptLocks.updateValue(result.heldLocks, forKey: key)
         invariant(earlier == nil, "a transaction has locked a key twice")
-        transactions.noteLocked(key)
+        replies.transactions.noteLocked(key)
     }
 
     mutating func releaseKeptLocks(
@@ -347,6 +343,64 @@ extension Coordination {
                 context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
             }
         }
+    }
+
+    // MARK: Backing off
+
+    /// How often a round that waits for a transaction checks whether that is still so.
+    static let claimCheckNs: UInt64 = 100_000_000
+
+    /// Whether an arbiter has not taken the lock of a round that involves a transaction. The
+    /// round's other locks name that arbiter, so they would not exclude anybody.
+    ///
+    /// One that keeps refusing is left out of the next rounds.
+    mutating func lacksArbiter(
+        _ id: UInt64, _ node: NodeNumber, _ refusal: PeerMessage.Refusal?,
+        _ context: inout ShardContext
+    ) -> Bool {
+        // A replica that cannot read the key has granted the lock first.
+        guard lockService.keyLocks.claimCount > 0, refusal != .unreadable, refusal != .corrupt,
+            let round = reads.rounds[id], round.isAwaitingLocks,
+            let place = round.replicas.holderPlace(of: node), round.locks.arbiters.contains(place),
+            round.locks.awaited.contains(place),
+            lockService.keyLocks.claimsEndNs(on: round.key) != nil
+        else { return false }
+        let nowNs = context.now.monotonicNs
+        let arrivals = queues.waitingLanes(of: round.queue).map {
+            queues[queues.head(of: $0)].command.arrivedNs
+        }
+        let waitNs = context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
+        if context.routing.canReach(node), nowNs >= (arrivals.min() ?? nowNs) + waitNs {
+            stalledPeers.add(node, owing: id, nowNs: nowNs)
+        }
+        return true
+    }
+
+    /// A replica has refused the round for a lock or an intent that this node may not know of. The
+    /// round gives up its other locks, so that nobody waits for it, and its commands try again
+    /// after a tick.
+    mutating func backOff(_ id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext)
+    {
+        guard reads.rounds.look(id, { $0?.isDetached == false }) else { return }
+        logs.reads[id] = nil
+        let result = reads.end(
+            id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
+        _ = store.releaseSnapshot(result.handle)
+        releaseLocks(of: result, &store, &context)
+        for lane in queues.waitingLanes(of: result.queue) {
+            for entry in queues.commands(in: lane)
+            where queues[entry].command.request.claim?.mayWait == false {
+                respond(to: dequeue(entry).request.origin, TransactionStep.busy, &context)
+            }
+            if queues[lane].commands.count == 0 {
+                queues.close(lane)
+            } else {
+                queues.update(queues.head(of: lane)) { $0.wasRefused = true }
+                park(lane, in: .retry, &context)
+            }
+        }
+        queues.endState(of: result.queue)
+        store.unpin(result.handle)
     }
 }
 

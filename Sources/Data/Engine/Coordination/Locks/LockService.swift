@@ -3,30 +3,45 @@ internal import MartletInjection
 internal import MartletPeerProtocol
 internal import MartletRecords
 
-/// The replica's side of locks. A peer's lock request is a digest check that is served when the
-/// lock is granted, so the response shows what the previous holder has written.
-extension Coordination {
-
+/// The replica's side of locks, and the intents that transactions store under them.
+///
+/// A peer's lock request is a digest check that is served when the lock is granted, so the response
+/// shows what the previous holder has written. `Coordination.grantLocks` does that.
+struct LockService: Sendable {
     /// Locks per command that this shard may have in flight: several peers may each be as busy.
     private static let locksPerCommandMax = 4
     private static let lastRequestsNs: UInt64 = 100_000_000
 
-    mutating func serveLock(
-        _ id: UInt64, on key: ObjectKey, mode: LockMode, _ check: KeyLocks.Check,
-        timeoutMs: UInt32, link: LinkID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        guard timeoutMs > 0 else { return context.dropLate(id, link) }
-        guard context.accepts(check.header, about: key) else {
-            return context.refuse(id, .epoch, link)
+    var keyLocks = KeyLocks()
+    var intents = Intents()
+    var notices = Outbox<CoordinationNotice>()
+    private let commandsMax: Int
+
+    init(commandsMax: Int) { self.commandsMax = commandsMax }
+
+    /// Queues a peer's request for a lock. Returns false if it was refused or is a duplicate.
+    mutating func request(
+        _ id: UInt64, on key: ObjectKey, mode: LockMode, _ check: KeyLocks.Check, timeoutMs: UInt32,
+        link: LinkID, _ branches: Branches, _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) -> Bool {
+        guard timeoutMs > 0 else {
+            context.dropLate(id, link)
+            return false
         }
-        guard keyLocks.count < Self.locksPerCommandMax * limits.count else {
-            return context.refuse(id, .overloaded, link)
+        guard context.accepts(check.header, about: key) else {
+            context.refuse(id, .epoch, link)
+            return false
+        }
+        guard keyLocks.count < Self.locksPerCommandMax * commandsMax else {
+            context.refuse(id, .overloaded, link)
+            return false
         }
         // The last requests of a node that has failed can arrive after its locks were dropped.
         if !context.routing.canReach(check.node), let lostNs = branches.driversLostNs[check.node],
             context.now.monotonicNs < lostNs + Self.lastRequestsNs
         {
-            return context.refuse(id, .locked, link)
+            context.refuse(id, .locked, link)
+            return false
         }
         var lock = KeyLocks.Lock(
             owner: KeyLocks.Owner(round: id, link: link), mode: mode,
@@ -36,30 +51,49 @@ extension Coordination {
         lock.arbiters.removeAll { $0 != context.routing.node && !context.routing.canReach($0) }
         guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel) else {
             keyLocks.trimLeases(on: key, ofAll: true, context.now)
-            return context.refuse(id, .locked, link)
+            context.refuse(id, .locked, link)
+            return false
         }
-        guard keyLocks.add(lock, on: key) else { return }
+        guard keyLocks.add(lock, on: key) else { return false }
         if mode.claim != nil, queues.queue(of: key) != nil {
             notices.post(.claimArrived(key), &context)
         }
-        grantLocks(on: key, &store, &context)
+        return true
     }
 
-    /// Releases a lock, or withdraws a request for one.
-    mutating func unlock(
-        _ key: ObjectKey, of owner: KeyLocks.Owner, _ store: inout ReplicaStore,
+    /// The same for a round of this shard.
+    mutating func requestOwn(
+        _ id: UInt64, on key: ObjectKey, mode: LockMode, timeoutMs: UInt32,
         _ context: inout ShardContext
-    ) {
+    ) -> Bool {
+        let lock = KeyLocks.Lock(
+            owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
+            expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
+        guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel) else {
+            keyLocks.trimLeases(on: key, ofAll: true, context.now)
+            notices.post(.ownLockRefused(round: id), &context)
+            return false
+        }
+        let isNew = keyLocks.add(lock, on: key)
+        invariant(isNew, "a round has locked its key twice")
+        return true
+    }
+
+    /// Releases a lock, or withdraws a request for one. Returns whether others may be due.
+    mutating func unlock(
+        _ key: ObjectKey, of owner: KeyLocks.Owner, _ reads: inout ReadRounds,
+        _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) -> Bool {
         // It has expired or was refused.
-        guard let lock = keyLocks.remove(owner, from: key) else { return }
+        guard let lock = keyLocks.remove(owner, from: key) else { return false }
         if let link = owner.link, !lock.isGranted { context.dropLate(owner.round, link) }
         if let claim = lock.claim {
             if !intents.isEmpty {
                 intents.doubt(claim.id, on: key, hasWaited: lock.isRecovering, &context)
             }
-            noteClaimReleased(on: key, &context)
+            noteClaimReleased(on: key, &reads, &queues, &context)
         }
-        guard keyLocks.contains(key) else { return }
+        guard keyLocks.contains(key) else { return false }
         // Other replicas may have answered these rounds before they stored the transaction's write.
         if lock.isRecovering {
             for owner in keyLocks.removeWaiting(on: key) {
@@ -70,61 +104,73 @@ extension Coordination {
                 }
             }
         }
-        grantLocks(on: key, &store, &context)
+        return true
     }
 
-    /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
-    /// may still have to supersede what it did not know. Nor while a write is prepared: the arbiter
-    /// may lack it.
-    mutating func grantLocks(
-        on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+    // MARK: Leases
+
+    mutating func renewLeases(of id: TransactionID, untilNs: UInt64) {
+        // Locks outlast the branch that they protect.
+        keyLocks.updateAll { lock in
+            guard lock.claim?.id == id, !lock.isRecovering else { return }
+            lock.renewedUntilNs = untilNs + Branch.shortLeaseNs
+            lock.expiresNs = max(lock.expiresNs, lock.renewedUntilNs)
+        }
+    }
+
+    /// A lock's lease has ended. Returns whether the lock must be released now.
+    mutating func expire(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext)
+        -> Bool
+    {
+        if lock.claim == nil, keyLocks.claimsEndNs(on: key) != nil {
+            // It waits for a transaction, and its lease starts afterwards.
+            keyLocks.renew(on: key, context.now)
+            return false
+        }
+        context.counters.lockTimeouts += 1
+        guard lock.claim != nil, lock.isGranted, !lock.isRecovering else { return true }
+        recover(lock, on: key, &context)
+        return false
+    }
+
+    /// Has the lock's transaction decided and finished by this node, before the lock goes.
+    mutating func recover(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext) {
+        invariant(lock.isGranted, "only a granted lock needs recovery")
+        guard let id = lock.claim?.id, !lock.isRecovering else { return }
+        let endNs = context.now.monotonicNs + Intents.waitNs
+        keyLocks.update(on: key) {
+            if $0.owner == lock.owner { ($0.isRecovering, $0.expiresNs) = (true, endNs) }
+        }
+        context.counters.recoveries += 1
+        if injected(.dropsLocksOfLostDrivers) {
+            return keyLocks.update(on: key) { if $0.owner == lock.owner { $0.expiresNs = 0 } }
+        }
+        context.effects.append(.recoverTransaction(id))
+    }
+
+    // MARK: Intents
+
+    @inline(never)
+    mutating func serveIntent(
+        _ message: PeerMessage, link: LinkID, _ header: PeerFrameHeader,
+        _ context: inout ShardContext
     ) {
-        defer { keyLocks.trimLeases(on: key, ofAll: false, context.now) }
-        var isOverwriting = store.peek(key).map { lastWrites.overwrite(of: $0) != 0 } ?? false
-        if injected(.locksBesideOverwrites) { isOverwriting = false }
-        guard !isOverwriting, !intents.isPrepared(key) else { return }
-        for lock in keyLocks.grant(on: key) {
-            let id = lock.owner.round
-            guard let link = lock.owner.link, let check = lock.check else {
-                notices.post(.ownLockGranted(round: id), &context)
-                continue
-            }
-            // A load is never given up early: the response tells the peer that the disk works.
-            serve(
-                .check(link, id: id, fingerprint: check.fingerprint), id: id, key, check.header,
-                UInt32(StalledPeers.excludedNsMax / 1_000_000), link: link, &store, &context)
+        guard case .intent(let number, let name, let id, let record, let wantsDurability) = message
+        else {
+            fatalError("the message is no intent")
         }
-    }
-
-    mutating func expireLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        for (key, lock) in keyLocks.expired(nowNs: context.now.monotonicNs) {
-            if lock.claim == nil, keyLocks.claimsEndNs(on: key) != nil {
-                // It waits for a transaction, and its lease starts afterwards.
-                keyLocks.renew(on: key, context.now)
-            } else if lock.claim != nil, lock.isGranted, !lock.isRecovering {
-                context.counters.lockTimeouts += 1
-                recover(lock, on: key, &context)
-            } else {
-                context.counters.lockTimeouts += 1
-                unlock(key, of: lock.owner, &store, &context)
-            }
+        let key = ObjectKey(name)
+        guard number != 0 else { return intents.remove(of: id, on: key, &context) }
+        guard context.accepts(header, about: key) else {
+            return context.refuse(number, .epoch, link)
         }
-    }
-
-    /// Releases the locks of a node that has become unreachable.
-    mutating func dropLocks(
-        of node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        stalledPeers.remove(node)
-        dropBranches(ofDriver: node, &store, &context)
-        keyLocks.forget(arbiter: node)
-        for (key, lock) in keyLocks.all
-        where lock.check?.node == node || lock.claim?.id.driver == node {
-            if lock.claim != nil, lock.isGranted {
-                recover(lock, on: key, &context)
-            } else if lock.check?.node == node {
-                unlock(key, of: lock.owner, &store, &context)
-            }
-        }
+        guard keyLocks.isHeld(by: id, on: key) else { return context.refuse(number, .locked, link) }
+        guard !context.isSpaceExhausted else { return context.refuse(number, .diskFull, link) }
+        guard !intents.isFull else { return context.refuse(number, .overloaded, link) }
+        if !record.isEmpty { intents.add(record, of: id, on: key, &context) }
+        let isDurable = context.settings.acknowledgesDurable || wantsDurability
+        if isDurable { context.syncSoon() }
+        let hold = Hold(batch: context.batches.last, isDurable: isDurable)
+        context.effects.append(.answer(link, .wrote(id: number, isDurable: isDurable), after: hold))
     }
 }

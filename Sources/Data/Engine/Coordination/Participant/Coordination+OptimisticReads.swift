@@ -18,7 +18,9 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Bool {
         let (key, sinceNs, now) = (request.key, request.stableSinceNs, context.now)
-        if keyLocks.claimCount > 0, keyLocks.claimsEndNs(on: key) != nil { return false }
+        if lockService.keyLocks.claimCount > 0, lockService.keyLocks.claimsEndNs(on: key) != nil {
+            return false
+        }
         if injected(.readsYoungValues) { return true }
         // Without intents, nothing shows the locks from before this node's start.
         if context.routing.featureLevel < .intents, let firstLinkNs,
@@ -36,7 +38,9 @@ extension Coordination {
         let startMs = now.wallMs - min(now.wallMs, (now.monotonicNs - sinceNs) / 1_000_000 + 1)
         return !store.withObject(handle) { $0.hasExpired(afterMs: startMs, untilMs: now.wallMs) }
     }
+}
 
+extension Forwarding {
     /// The read, with a time by the clock of `node` that is no later than its command's start.
     @inline(never)
     mutating func forwardedRead(
@@ -49,7 +53,7 @@ extension Coordination {
             return OptimisticRead.operation(
                 request.operation, since: .wall(ms: now.wallMs - min(now.wallMs, ageMs)))
         }
-        let remoteNs = forwarding.clocks.leastNs(node, nowNs: now.monotonicNs) ?? 0
+        let remoteNs = clocks.leastNs(node, nowNs: now.monotonicNs) ?? 0
         // The other clock may run a little faster.
         return OptimisticRead.operation(
             request.operation, since: .monotonic(ns: remoteNs - min(remoteNs, ageNs + ageNs / 512)))

@@ -1,57 +1,188 @@
 internal import MartletCommands
 internal import MartletEssentials
-internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
+internal import MartletRESP
 internal import MartletRecords
+internal import MartletReplication
 
-/// How long a transaction keeps its locks, and how they end without its driver.
+/// What `Participant` cannot do alone: starting rounds, and releasing the locks of a branch, which
+/// lets other requests run.
 extension Coordination {
+    /// Continues a step whose object is in memory.
+    @inline(never)
+    mutating func attemptStep(
+        _ command: PendingCommand, on handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step {
+        let request = command.request
+        switch request.operation.transactionStep?.kind {
+        case .begin:
+            let reachable =
+                replicas.primaries
+                - context.routing.unreachedPlaces(of: replicas).count(below: replicas.primaries)
+            let (size, isSpilled) = store.withEntry(handle) { (Int($0.size), $0.spill != nil) }
+            if !replicas.isHeldHere
+                || reachable < request.consistency.bounded(by: replicas.primaries).r
+            {
+                respond(to: request.origin, TransactionStep.unavailable, &context)
+            } else if !lockService.rejectIfBusy(request, &logs, &replies, &context),
+                replies.admitValue(of: size, isSpilled: isSpilled, request, &context),
+                !participant.beginAlone(
+                    command, handle, replicas, &lockService, &queues, &replies, &store, &context)
+            {
+                return .read(handle, replicas)
+            }
+        case .commit(let record):
+            guard
+                let write = participant.commit(
+                    request, record, handle, replicas, &lockService, &replies, &store, &context)
+            else { break }
+            send(
+                write.record, write.reply, for: command, isOverwrite: false, write.needs,
+                size: write.size, handle, replicas, write.unreached, &store, &context)
+            if write.hasBranch { endBranch(of: request.key, mayCommit: false, &store, &context) }
+        case .release: respond(to: request.origin, .integer(0), &context)
+        case .run, .prepare, .commitTogether:
+            respond(to: request.origin, TransactionStep.lost, &context)
+        case nil: fatalError("the command is no step of a transaction")
+        }
+        return .done
+    }
+
+    /// Takes a step that needs nothing but its branch. Returns false for any other request.
+    @inline(never)
+    mutating func takeStep(
+        _ request: Request, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        guard let step = request.operation.transactionStep,
+            let index = participant.branches.index(of: request.key, step.id)
+        else { return false }
+        if precomputations.defers(
+            step, request, on: &participant.branches[at: index], &store, &context)
+        {
+            return true
+        }
+        switch step.kind {
+        case .begin, .commit: return false
+        case .commitTogether(let keys): commitTogether(keys, of: step.id, request, &store, &context)
+        case .release(let mayCommit):
+            let branch = participant.branches.remove(request.key)
+            if !mayCommit, branch.isPrepared, step.id.usesIntents {
+                participant.withdrawIntent(of: branch, &lockService, &context)
+            }
+            end(branch, mayCommit: mayCommit, &store, &context)
+            respond(to: request.origin, .integer(1), &context)
+        case .run, .prepare:
+            participant.take(
+                step, request, at: index, commandCount: commandCount, &lockService, &replies,
+                &store, &context)
+        }
+        return true
+    }
+
+    /// See `TransactionStep.Kind.commitTogether`.
+    private mutating func commitTogether(
+        _ keys: [ObjectKey], of id: TransactionID, _ request: Request, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard suspension == nil, clockJudgement == .sound, !context.isSpaceExhausted,
+            barrier(before: request, &context) == nil,
+            case let handles = keys.compactMap({
+                participant.soleEntry(of: $0, id, &store, &context)
+            }),
+            handles.count == keys.count
+        else { return respond(to: request.origin, .null, &context) }
+        for handle in handles { store.pin(handle) }
+
+        var reply = Reply.ok
+        var hold = Hold(batch: 0, isDurable: context.settings.acknowledgesDurable)
+        for (key, handle) in zip(keys, handles) {
+            let branch = participant.branches.remove(key)
+            Participant.commitAlone(
+                branch, to: handle, for: request, &reply, &hold, &store, &context)
+            store.unpin(handle)
+            end(branch, mayCommit: false, &store, &context)
+        }
+        if hold.isDurable { context.syncSoon() }
+        respond(to: request.origin, reply, after: hold, &context)
+    }
+
+    /// Another transaction has asked for the key. Those that may not wait for it, but are waiting,
+    /// give up: it may be ahead of them at the arbiter.
+    mutating func rejectBusySteps(
+        on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard let queue = queues.queue(of: key) else { return }
+        if case .reading(let id) = queues[queue].state {
+            _ = reads.rounds.update(id) { $0.locks.followsTransaction = $0.locks.isLocking }
+        }
+        var lanes = queues.waitingLanes(of: queue)
+        if logs.lockCount > 0 {
+            let first = queues.first(in: logs.all[context.routing.partition(of: key).index].line)
+            lanes +=
+                first.map {
+                    sequence(first: $0, next: queues.next(after:)).filter {
+                        queues[$0].queue == queue
+                    }
+                } ?? []
+        }
+        for lane in lanes {
+            for id in queues.commands(in: lane)
+            where lockService.isBusy(queues[id].command.request, &logs) {
+                respond(to: dequeue(id).request.origin, TransactionStep.busy, &context)
+            }
+            if queues[lane].commands.count == 0 { queues.close(lane) }
+        }
+        if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
+    }
+
+    /// - Parameter mayCommit: whether its record may be stored although this node has not done so.
+    private mutating func endBranch(
+        of key: ObjectKey, mayCommit: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        end(participant.branches.remove(key), mayCommit: mayCommit, &store, &context)
+    }
+
+    /// The same for a branch that has left its table.
+    private mutating func end(
+        _ branch: Branch, mayCommit: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        store.endStaging(branch.staged, mayBeMerged: mayCommit && branch.isPrepared)
+        release(branch.locks, on: branch.key, &store, &context)
+    }
+
+    // MARK: Leases, and ending without the driver
+
     mutating func renewLease(of id: TransactionID, ms: UInt32, _ now: Now) {
         let untilNs = now.monotonicNs + UInt64(ms) * 1_000_000
-        branches.renewLeases(of: id, untilNs: untilNs)
+        participant.branches.renewLeases(of: id, untilNs: untilNs)
         logs.renewLocks(of: id, untilNs: untilNs)
-        // Locks outlast the branch that they protect.
-        keyLocks.updateAll { lock in
-            guard lock.claim?.id == id, !lock.isRecovering else { return }
-            lock.renewedUntilNs = untilNs + Branch.shortLeaseNs
-            lock.expiresNs = max(lock.expiresNs, lock.renewedUntilNs)
-        }
+        lockService.renewLeases(of: id, untilNs: untilNs)
         for lane in queues.allLanes {
             let request = queues[queues.head(of: lane)].command.request
             guard request.mayBeForwarded, request.operation.transactionStep?.id != id,
-                keyLocks.isHeld(by: id, on: request.key)
+                lockService.keyLocks.isHeld(by: id, on: request.key)
             else { continue }
-            extendTimeouts(in: lane, by: ms, now)
+            queues.extendTimeouts(in: lane, by: ms, now)
         }
-    }
-
-    /// Has the lock's transaction decided and finished by this node, before the lock goes.
-    mutating func recover(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext) {
-        invariant(lock.isGranted, "only a granted lock needs recovery")
-        guard let id = lock.claim?.id, !lock.isRecovering else { return }
-        let endNs = context.now.monotonicNs + Intents.waitNs
-        keyLocks.update(on: key) {
-            if $0.owner == lock.owner { ($0.isRecovering, $0.expiresNs) = (true, endNs) }
-        }
-        context.counters.recoveries += 1
-        if injected(.dropsLocksOfLostDrivers) {
-            return keyLocks.update(on: key) { if $0.owner == lock.owner { $0.expiresNs = 0 } }
-        }
-        context.effects.append(.recoverTransaction(id))
     }
 
     mutating func noteRecovered(
         _ id: TransactionID, isResolved: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if isResolved { intents.removeAll(of: id, &context) }
+        if isResolved { lockService.intents.removeAll(of: id, &context) }
         wakeRetries(&context)
-        unlockLogs(of: id, &context)
-        for branch in branches.all where branch.id == id {
+        logs.unlockAll(of: id, &queues, &context)
+        for branch in participant.branches.all where branch.id == id {
             endBranch(of: branch.key, mayCommit: true, &store, &context)
         }
-        for (key, lock) in keyLocks.all where lock.claim?.id == id && lock.isRecovering {
+        for (key, lock) in lockService.keyLocks.all where lock.claim?.id == id && lock.isRecovering
+        {
             unlock(key, of: lock.owner, &store, &context)
         }
     }
@@ -59,14 +190,14 @@ extension Coordination {
     /// A branch that is not prepared can simply go, since its transaction cannot commit without it.
     /// Any other waits for its recovery, or for the end of that.
     mutating func expireBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        guard !branches.isEmpty else { return }
+        guard !participant.branches.isEmpty else { return }
         let nowNs = context.now.monotonicNs
-        for branch in branches.expired(nowNs: nowNs) {
+        for branch in participant.branches.expired(nowNs: nowNs) {
             guard branch.isPrepared, !branch.isRecovering else {
                 endBranch(of: branch.key, mayCommit: true, &store, &context)
                 continue
             }
-            branches.beginRecovery(of: branch.key, untilNs: nowNs + Intents.waitNs)
+            participant.branches.beginRecovery(of: branch.key, untilNs: nowNs + Intents.waitNs)
             context.effects.append(.recoverTransaction(branch.id))
         }
     }
@@ -74,9 +205,10 @@ extension Coordination {
     mutating func dropBranches(
         ofDriver node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        branches.driversLostNs[node] = context.now.monotonicNs
+        participant.branches.driversLostNs[node] = context.now.monotonicNs
         logs.expireLocks { $0.driver == node }
-        for branch in branches.all where branch.id.driver == node && !branch.isPrepared {
+        for branch in participant.branches.all where branch.id.driver == node && !branch.isPrepared
+        {
             endBranch(of: branch.key, mayCommit: false, &store, &context)
         }
     }
@@ -86,9 +218,9 @@ extension Coordination {
     mutating func interruptBranches(
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if change.isFlush { intents.removeAll(of: nil, &context) }
+        if change.isFlush { lockService.intents.removeAll(of: nil, &context) }
         guard change.isFlush || !change.isMove else { return }
-        for branch in branches.all where change.concerns(branch.key.position) {
+        for branch in participant.branches.all where change.concerns(branch.key.position) {
             // Its transaction may still commit, and must keep its locks until then.
             if change.onlyReorders(branch.key.position) { continue }
             endBranch(of: branch.key, mayCommit: true, &store, &context)
@@ -99,11 +231,11 @@ extension Coordination {
     /// keep their keys locked for the whole lease.
     mutating func abandonPeersBranches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         logs.expireLocks { [own = context.routing.node] in $0.driver != own }
-        for branch in branches.all
+        for branch in participant.branches.all
         where branch.id.driver != context.routing.node && !branch.isPrepared {
             endBranch(of: branch.key, mayCommit: false, &store, &context)
         }
-        branches.shortenLeases(where: { $0.id.driver != context.routing.node }, context.now)
+        participant.branches.shortenLeases(
+            where: { $0.id.driver != context.routing.node }, context.now)
     }
-
 }

@@ -26,23 +26,26 @@ struct IntentRound: InFlight {
 ///
 /// A round waits for every replica that has the lock, not only for a quorum. An arbiter without the
 /// intent could grant the next lock before the others have applied the write.
-extension Coordination {
+extension Participant {
     /// For a branch without writes, the replicas only confirm that they have its lock.
     ///
     /// - Parameter reply: what `Branch.prepare` has returned.
     mutating func storeIntent(
-        of index: Int, _ reply: Reply, for request: Request, _ context: inout ShardContext
+        of index: Int, _ reply: Reply, for request: Request, commandCount: Int,
+        _ lockService: inout LockService, _ replies: inout Replies, _ context: inout ShardContext
     ) {
         let (id, locks) = (branches[at: index].id, branches[at: index].locks)
         let record = branches[at: index].record ?? []
         guard id.usesIntents, !reply.isError else {
-            return respond(to: request.origin, reply, &context)
+            return replies.respond(to: request.origin, reply, &context)
         }
-        guard !intents.isFull else { return rejectAsFull(request, &context) }
-        guard keyLocks.isHeld(by: id, on: request.key) else {
-            return respond(to: request.origin, TransactionStep.lost, &context)
+        guard !lockService.intents.isFull else {
+            return replies.rejectAsFull(request, commandCount: commandCount, &context)
         }
-        if !record.isEmpty { intents.add(record, of: id, on: request.key, &context) }
+        guard lockService.keyLocks.isHeld(by: id, on: request.key) else {
+            return replies.respond(to: request.origin, TransactionStep.lost, &context)
+        }
+        if !record.isEmpty { lockService.intents.add(record, of: id, on: request.key, &context) }
 
         let replicas = locks.replicas
         let places = locks.places.subtracting(context.routing.unreachedPlaces(of: replicas))
@@ -62,7 +65,7 @@ extension Coordination {
             awaited: places)
         if let own = replicas.own { _ = round.awaited.remove(own) }
         let awaited = round.awaited
-        guard !awaited.isEmpty else { return finish(round, &context) }
+        guard !awaited.isEmpty else { return finish(round, &replies, &context) }
         let message = PeerMessage.intent(
             id: intentRounds.insert(round), key: PeerKey(request.key), id, record: record,
             wantsDurability: bounded.dw > 0)
@@ -73,7 +76,8 @@ extension Coordination {
 
     @inline(never)
     mutating func noteIntent(
-        _ id: UInt64, isStored: Bool, by node: NodeNumber, _ context: inout ShardContext
+        _ id: UInt64, isStored: Bool, by node: NodeNumber, _ replies: inout Replies,
+        _ context: inout ShardContext
     ) {
         let isOver = intentRounds.update(id) { round in
             guard let place = round.replicas.holderPlace(of: node), round.awaited.remove(place)
@@ -81,10 +85,10 @@ extension Coordination {
             if isStored, place < round.replicas.primaries { round.missing -= 1 }
             return round.awaited.isEmpty
         }
-        if isOver == true, let round = intentRounds.remove(id) { finish(round, &context) }
+        if isOver == true, let round = intentRounds.remove(id) { finish(round, &replies, &context) }
     }
 
-    mutating func expireIntentRounds(_ context: inout ShardContext) {
+    mutating func expireIntentRounds(_ replies: inout Replies, _ context: inout ShardContext) {
         guard intentRounds.count > 0 else { return }
         for id in intentRounds.ids {
             let dueNs = intentRounds.update(id) {
@@ -93,25 +97,29 @@ extension Coordination {
             guard dueNs ?? .max <= context.now.monotonicNs, let round = intentRounds.remove(id)
             else { continue }
             context.counters.lockTimeouts += 1
-            finish(round, &context)
+            finish(round, &replies, &context)
         }
     }
 
-    private mutating func finish(_ round: IntentRound, _ context: inout ShardContext) {
+    private mutating func finish(
+        _ round: IntentRound, _ replies: inout Replies, _ context: inout ShardContext
+    ) {
         guard round.missing > 0 else {
-            return respond(
+            return replies.respond(
                 to: round.origin, round.reply, after: context.batches.left(of: round.hold), &context
             )
         }
         let timeout = Reply.error(
             "NOQUORUM", .notDone, "too few replicas have stored a prepared write")
-        rejectForQuorum(
+        replies.rejectForQuorum(
             round.origin, round.awaited.isEmpty ? TransactionStep.lost : timeout, &context)
     }
 
     /// Drops the intents of a branch that will never commit.
-    mutating func withdrawIntent(of branch: Branch, _ context: inout ShardContext) {
-        intents.remove(of: branch.id, on: branch.key, &context)
+    mutating func withdrawIntent(
+        of branch: Branch, _ lockService: inout LockService, _ context: inout ShardContext
+    ) {
+        lockService.intents.remove(of: branch.id, on: branch.key, &context)
         let replicas = branch.locks.replicas
         let message = PeerMessage.intent(
             id: 0, key: PeerKey(branch.key), branch.id, record: [], wantsDurability: false)
@@ -119,29 +127,5 @@ extension Coordination {
         where branch.locks.places.contains(place) && place != replicas.own {
             context.send(message, to: replicas.nodes[place], about: replicas)
         }
-    }
-
-    @inline(never)
-    mutating func serveIntent(
-        _ message: PeerMessage, link: LinkID, _ header: PeerFrameHeader,
-        _ context: inout ShardContext
-    ) {
-        guard case .intent(let number, let name, let id, let record, let wantsDurability) = message
-        else {
-            fatalError("the message is no intent")
-        }
-        let key = ObjectKey(name)
-        guard number != 0 else { return intents.remove(of: id, on: key, &context) }
-        guard context.accepts(header, about: key) else {
-            return context.refuse(number, .epoch, link)
-        }
-        guard keyLocks.isHeld(by: id, on: key) else { return context.refuse(number, .locked, link) }
-        guard !context.isSpaceExhausted else { return context.refuse(number, .diskFull, link) }
-        guard !intents.isFull else { return context.refuse(number, .overloaded, link) }
-        if !record.isEmpty { intents.add(record, of: id, on: key, &context) }
-        let isDurable = context.settings.acknowledgesDurable || wantsDurability
-        if isDurable { context.syncSoon() }
-        let hold = Hold(batch: context.batches.last, isDurable: isDurable)
-        context.effects.append(.answer(link, .wrote(id: number, isDurable: isDurable), after: hold))
     }
 }

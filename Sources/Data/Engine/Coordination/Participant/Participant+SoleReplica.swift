@@ -9,69 +9,33 @@ internal import MartletReplication
 
 /// Transactions on keys of which this shard is the only replica. A lock needs no round, and one
 /// RocksDB batch is an atomic commit.
-extension Coordination {
+extension Participant {
     /// Opens the branch of a `begin` at once. Returns false if it needs a round after all.
     mutating func beginAlone(
         _ command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ lockService: inout LockService, _ queues: inout KeyQueues, _ replies: inout Replies,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         let key = command.request.key
-        guard replicas.holders == 1, !keyLocks.contains(key), command.request.mayBeForwarded,
-            !branches.contains(key)
+        guard replicas.holders == 1, !lockService.keyLocks.contains(key),
+            command.request.mayBeForwarded, !branches.contains(key)
         else { return false }
         // No read round has an ID of this kind.
         let round = command.sequence << 36 | FlightKind.intent.rawValue << 32
         let mode = LockMode(
             isExclusive: true, Arbiters(context.routing.node), claim: command.request.claim)
-        keyLocks.addGranted(
+        lockService.keyLocks.addGranted(
             KeyLocks.Lock(
                 owner: KeyLocks.Owner(round: round, link: nil), mode: mode,
                 expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: 0, context.now)), on: key)
-        if queues.queue(of: key) != nil { notices.post(.claimArrived(key), &context) }
+        if queues.queue(of: key) != nil { lockService.notices.post(.claimArrived(key), &context) }
         let locks = HeldLocks(round: round, replicas: replicas, places: PlaceSet(first: 1))
-        beginBranch(for: command, handle, locks, isComplete: true, &store, &context)
+        beginBranch(for: command, handle, locks, isComplete: true, &replies, &store, &context)
         return true
     }
 
-    /// See `TransactionStep.Kind.commitTogether`.
-    mutating func commitTogether(
-        _ keys: [ObjectKey], of id: TransactionID, _ request: Request, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        guard suspension == nil, clockJudgement == .sound, !context.isSpaceExhausted,
-            barrier(before: request, &context) == nil,
-            case let handles = keys.compactMap({ soleEntry(of: $0, id, &store, &context) }),
-            handles.count == keys.count
-        else { return respond(to: request.origin, .null, &context) }
-        for handle in handles { store.pin(handle) }
-
-        var reply = Reply.ok
-        var hold = Hold(batch: 0, isDurable: context.settings.acknowledgesDurable)
-        for (key, handle) in zip(keys, handles) {
-            let branch = branches.remove(key)
-            if branch.hasWrites {
-                let size = store.commit(branch.staged, record: nil, to: handle, &context).count
-                if size == 0 { reply = CoordinationError.notMerged }
-                context.counters.writes += 1
-                context.work.noteStored(bytes: size)
-                hold = Hold(
-                    batch: context.batches.open, isDurable: hold.isDurable || branch.wantsDurability
-                )
-                if context.feed.isOn {
-                    var change = KeyChange(key: key, events: context.feed.wanted(branch.events))
-                    if case .client(let number) = request.origin { change.client = number }
-                    context.emit(change, after: hold)
-                }
-            }
-            store.unpin(handle)
-            end(branch, mayCommit: false, &store, &context)
-        }
-        if hold.isDurable { context.syncSoon() }
-        respond(to: request.origin, reply, after: hold, &context)
-    }
-
     /// The key's entry, if its branch can be stored there at once and nowhere else.
-    private mutating func soleEntry(
+    mutating func soleEntry(
         of key: ObjectKey, _ id: TransactionID, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> CacheHandle? {
@@ -81,5 +45,24 @@ extension Coordination {
             store.canCommit(branches[at: index].staged, to: handle, &context)
         else { return nil }
         return handle
+    }
+
+    /// Stores one branch of a `commitTogether` step, and updates the step's reply and hold.
+    static func commitAlone(
+        _ branch: Branch, to handle: CacheHandle, for request: Request, _ reply: inout Reply,
+        _ hold: inout Hold, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard branch.hasWrites else { return }
+        let size = store.commit(branch.staged, record: nil, to: handle, &context).count
+        if size == 0 { reply = CoordinationError.notMerged }
+        context.counters.writes += 1
+        context.work.noteStored(bytes: size)
+        hold = Hold(
+            batch: context.batches.open, isDurable: hold.isDurable || branch.wantsDurability)
+        if context.feed.isOn {
+            var change = KeyChange(key: branch.key, events: context.feed.wanted(branch.events))
+            if case .client(let number) = request.origin { change.client = number }
+            context.emit(change, after: hold)
+        }
     }
 }

@@ -13,66 +13,32 @@ internal import MartletReplication
 ///
 /// `begin` is a locking round of its own, whose locks the branch keeps. `run`, `prepare` and
 /// `release` work on the branch alone. `commit` is a write.
-extension Coordination {
-    /// Continues a step whose object is in memory.
-    @inline(never)
-    mutating func attemptStep(
-        _ command: PendingCommand, on handle: CacheHandle, _ replicas: ReplicaSet,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Step {
-        let request = command.request
-        switch request.operation.transactionStep?.kind {
-        case .begin:
-            let reachable =
-                replicas.primaries
-                - context.routing.unreachedPlaces(of: replicas).count(below: replicas.primaries)
-            let (size, isSpilled) = store.withEntry(handle) { (Int($0.size), $0.spill != nil) }
-            if !replicas.isHeldHere
-                || reachable < request.consistency.bounded(by: replicas.primaries).r
-            {
-                respond(to: request.origin, TransactionStep.unavailable, &context)
-            } else if !rejectIfBusy(request, &context),
-                admitValue(of: size, isSpilled: isSpilled, request, &context),
-                !beginAlone(command, handle, replicas, &store, &context)
-            {
-                return .read(handle, replicas)
-            }
-        case .commit(let record): commit(command, record, handle, replicas, &store, &context)
-        case .release: respond(to: request.origin, .integer(0), &context)
-        case .run, .prepare, .commitTogether:
-            respond(to: request.origin, TransactionStep.lost, &context)
-        case nil: fatalError("the command is no step of a transaction")
-        }
-        return .done
+struct Participant: Sendable {
+    /// A transaction's write that is stored here, and has yet to be replicated.
+    struct Commit {
+        let record: [UInt8]
+        let reply: Reply
+        let needs: WriteNeeds
+        /// The key's payload size before the write.
+        let size: Int
+        let unreached: PlaceSet
+        /// Whether the key's branch is here. It ends once the write has been sent.
+        let hasBranch: Bool
     }
 
-    /// Returns false after refusing a `begin` whose transaction holds too much memory.
-    mutating func admitValue(
-        of size: Int, isSpilled: Bool, _ request: Request, _ context: inout ShardContext
-    ) -> Bool {
-        guard size >= BranchBudget.countedSizeMin, let id = request.claim?.id, id.usesIntents else {
-            return true
-        }
-        let limit = max(
-            BranchBudget.limit(valueSizeMax: context.settings.valueSizeMax),
-            context.settings.cacheBytesMax)
-        let isAdmitted = context.branchBudget.admit(
-            isSpilled ? min(size, BranchBudget.collectionSizeMax) : size, at: request.key.position,
-            for: id, limit: limit, nowNs: context.now.monotonicNs)
-        if !isAdmitted { respond(to: request.origin, TransactionStep.tooLarge, &context) }
-        return isAdmitted
-    }
+    var branches = Branches()
+    var intentRounds = FlightTable<IntentRound>(.intent)
 
     /// A `begin` has its locks.
     mutating func beginBranch(
         for command: PendingCommand, _ handle: CacheHandle, _ locks: HeldLocks, isComplete: Bool,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let request = command.request
         guard let claim = request.claim else { fatalError("the command claims nothing") }
         guard !branches.contains(request.key),
             branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context)
-        else { return respond(to: request.origin, TransactionStep.lost, &context) }
+        else { return replies.respond(to: request.origin, TransactionStep.lost, &context) }
         context.counters.branches += 1
         branches.add(
             Branch(
@@ -82,30 +48,22 @@ extension Coordination {
                 isComplete: isComplete, wantsDurability: request.consistency.dw > 0))
         let hold = Hold(
             batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
-        respond(to: request.origin, .ok, after: context.batches.left(of: hold), &context)
+        replies.respond(to: request.origin, .ok, after: context.batches.left(of: hold), &context)
     }
 
-    /// Takes a step that needs nothing but its branch. Returns false for any other request.
-    @inline(never)
-    mutating func takeStep(
-        _ request: Request, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Bool {
-        guard let step = request.operation.transactionStep,
-            let index = branches.index(of: request.key, step.id)
-        else { return false }
-        if defers(step, request, branch: index, &store, &context) { return true }
+    /// Takes a `run` or `prepare` step of the branch at `index`.
+    ///
+    /// - Parameter commandCount: of the whole shard, for the text of an error.
+    mutating func take(
+        _ step: TransactionStep, _ request: Request, at index: Int, commandCount: Int,
+        _ lockService: inout LockService, _ replies: inout Replies, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
         switch step.kind {
-        case .begin, .commit: return false
-        case .commitTogether(let keys): commitTogether(keys, of: step.id, request, &store, &context)
-        case .release(let mayCommit):
-            let branch = branches.remove(request.key)
-            if !mayCommit, branch.isPrepared, step.id.usesIntents {
-                withdrawIntent(of: branch, &context)
-            }
-            end(branch, mayCommit: mayCommit, &store, &context)
-            respond(to: request.origin, .integer(1), &context)
+        case .begin, .commit, .commitTogether, .release:
+            fatalError("the step needs more than a branch")
         case _ where branches[at: index].isPrepared || !store.isUndisturbed(request.key):
-            respond(to: request.origin, TransactionStep.lost, &context)
+            replies.respond(to: request.origin, TransactionStep.lost, &context)
         case .run(let operation, let command):
             var inner = request
             (inner.operation, inner.usesReserve) = (operation, step.usesReserve)
@@ -113,47 +71,53 @@ extension Coordination {
             let reply = branches[at: index].run(inner, partOf: command, &context) {
                 store.stage($0, in: &$1.staged, nowMs: $1.nowMs, mayRetire: $1.isComplete, &$2)
             }
-            respond(to: request.origin, reply, &context)
+            replies.respond(to: request.origin, reply, &context)
         case .prepare:
             let reply =
                 branches[at: index].refusal(toPrepare: request, &context)
                 ?? branches[at: index].prepare()
-            storeIntent(of: index, reply, for: request, &context)
+            storeIntent(
+                of: index, reply, for: request, commandCount: commandCount, &lockService, &replies,
+                &context)
         }
-        return true
     }
 
     // MARK: Committing
 
-    private mutating func commit(
-        _ command: PendingCommand, _ given: [UInt8]?, _ handle: CacheHandle, _ replicas: ReplicaSet,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let request = command.request
+    /// Stores the write of a `commit` step. Returns nil after answering the step instead.
+    mutating func commit(
+        _ request: Request, _ given: [UInt8]?, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ lockService: inout LockService, _ replies: inout Replies, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Commit? {
         guard let id = request.operation.transactionStep?.id else {
             fatalError("the command is no step")
         }
         guard replicas.isHeldHere else {
-            return rejectForQuorum(request.origin, CoordinationError.needsPrimaryToCommit, &context)
+            replies.rejectForQuorum(
+                request.origin, CoordinationError.needsPrimaryToCommit, &context)
+            return nil
         }
         let index = branches.index(of: request.key, id)
         let known =
             if let index { branches[at: index].record } else {
-                given ?? intents.record(of: id, on: request.key)
+                given ?? lockService.intents.record(of: id, on: request.key)
             }
         guard known != nil || index != nil && store.isUndisturbed(request.key) else {
-            return respond(to: request.origin, TransactionStep.lost, &context)
+            replies.respond(to: request.origin, TransactionStep.lost, &context)
+            return nil
         }
         if known == nil, let index, let refusal = branches[at: index].refusalByRecordSize(context) {
-            return respond(to: request.origin, refusal, &context)
+            replies.respond(to: request.origin, refusal, &context)
+            return nil
         }
         let unreached = context.routing.unreachedPlaces(of: replicas)
         let needs =
             index.map { branches[at: $0].needs }
             ?? WriteNeeds(.growth, isPartial: ObjectPatch.isPatch(known ?? []))
         let size = store.withObject(handle) { $0.payloadSize }
-        guard !rejectWrite(request, needs, size: size, replicas, unreached, &context) else {
-            return
+        guard !replies.rejectWrite(request, needs, size: size, replicas, unreached, &context) else {
+            return nil
         }
 
         var record: [UInt8]
@@ -161,7 +125,8 @@ extension Coordination {
         if let index, store.canCommit(branches[at: index].staged, to: handle, &context) {
             record = store.commit(branches[at: index].staged, record: known, to: handle, &context)
             guard !record.isEmpty else {
-                return respond(to: request.origin, CoordinationError.notMerged, &context)
+                replies.respond(to: request.origin, CoordinationError.notMerged, &context)
+                return nil
             }
             record =
                 known
@@ -172,27 +137,28 @@ extension Coordination {
         {
             store.snapshotBeforeChange(handle)
             guard store.merge(delta, into: handle, .fetched, &context) == nil else {
-                return respond(to: request.origin, CoordinationError.notMerged, &context)
+                replies.respond(to: request.origin, CoordinationError.notMerged, &context)
+                return nil
             }
             record = sent
             if isOutdated { reply = TransactionStep.outdated }
         } else {
-            intents.noteMissingBase(of: id, on: request.key)
-            return respond(to: request.origin, TransactionStep.lost, &context)
+            lockService.intents.noteMissingBase(of: id, on: request.key)
+            replies.respond(to: request.origin, TransactionStep.lost, &context)
+            return nil
         }
-        intents.remove(of: id, on: request.key, &context)
+        lockService.intents.remove(of: id, on: request.key, &context)
         context.counters.writes += 1
         context.work.noteStored(bytes: record.count)
         // The record may be stored here already, and its batch written.
         context.batches.noteStore()
         if context.feed.isOn {
-            noteChange(
+            replies.noteChange(
                 by: request, events: index.map { branches[at: $0].events } ?? [], context.feed)
         }
-        send(
-            record, reply, for: command, isOverwrite: false, needs,
-            size: size, handle, replicas, unreached, &store, &context)
-        if index != nil { endBranch(of: request.key, mayCommit: false, &store, &context) }
+        return Commit(
+            record: record, reply: reply, needs: needs, size: size, unreached: unreached,
+            hasBranch: index != nil)
     }
 
     /// What to merge and what to send; nil if this node has neither the branch nor what the record
@@ -231,24 +197,4 @@ extension Coordination {
         }
         return (delta, isOutdated ? delta.head.encodedForPeer() : given, isOutdated)
     }
-
-    // MARK: Ending
-
-    /// - Parameter mayCommit: whether its record may be stored although this node has not done so.
-    mutating func endBranch(
-        of key: ObjectKey, mayCommit: Bool, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        end(branches.remove(key), mayCommit: mayCommit, &store, &context)
-    }
-
-    /// The same for a branch that has left its table.
-    mutating func end(
-        _ branch: Branch, mayCommit: Bool, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        store.endStaging(branch.staged, mayBeMerged: mayCommit && branch.isPrepared)
-        release(branch.locks, on: branch.key, &store, &context)
-    }
-
 }

@@ -16,16 +16,17 @@ struct LoggedWrite: Sendable {
 }
 
 /// Applying committed entries: each is merged like any other write.
-extension Coordination {
+extension PartitionLogs {
     mutating func applyDue(
-        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ partition: PartitionID, _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let ballot = logs.all[partition.index].replica.accepted
-        while let (index, key, record) = logs.all[partition.index].replica.takeDue() {
+        let ballot = all[partition.index].replica.accepted
+        while let (index, key, record) = all[partition.index].replica.takeDue() {
             let write = LoggedWrite(
                 key: ObjectKey(key), record: record, ballot: ballot, index: index)
             if let handle = store.find(write.key, &context) {
-                apply(write, to: handle, &store, &context)
+                apply(write, to: handle, &storeWaiters, &queues, &replies, &store, &context)
                 continue
             }
             let token = storeWaiters.add(
@@ -33,16 +34,17 @@ extension Coordination {
             ) {
                 store.load(write.key, for: $0, &context)
             }
-            if token == nil { finish(write, isApplied: false, &context) }
+            if token == nil { finish(write, isApplied: false, &queues, &context) }
         }
     }
 
     mutating func apply(
-        _ write: LoggedWrite, to handle: CacheHandle, _ store: inout ReplicaStore,
+        _ write: LoggedWrite, to handle: CacheHandle, _ storeWaiters: inout StoreWaiters,
+        _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
         guard context.routing.replicas(of: write.key).isStoredHere else {
-            return finish(write, isApplied: false, &context)
+            return finish(write, isApplied: false, &queues, &context)
         }
         var hasMergedSources = write.sources.isEmpty
         if let source = write.sources.last, let fetched = store.takeFetched(write.key, from: source)
@@ -60,30 +62,32 @@ extension Coordination {
                     Delta(head: delta.head, headRecord: nil), into: handle, .fetched, &context)
             }
             context.work.noteStored(bytes: write.record.count)
-            if refusal == nil { logs.retractExpiry(avertedBy: write, &store, context) }
-            finish(write, isApplied: refusal == nil, &context)
-        case .incomplete where !hasMergedSources: finish(write, isApplied: false, &context)
-        case .incomplete: fetchCells(for: write, handle, &store, &context)
+            if refusal == nil { retractExpiry(avertedBy: write, &store, context) }
+            finish(write, isApplied: refusal == nil, &queues, &context)
+        case .incomplete where !hasMergedSources: finish(write, isApplied: false, &queues, &context)
+        case .incomplete:
+            fetchCells(for: write, handle, &storeWaiters, &queues, &replies, &store, &context)
         case .corrupt:
             // Every replica refuses it, and none may wait for it forever.
             context.counters.corruptRecords += 1
-            finish(write, isApplied: true, &context)
+            finish(write, isApplied: true, &queues, &context)
         }
     }
 
     /// What a patch builds on has left the log, so a majority stores it.
     private mutating func fetchCells(
-        for write: LoggedWrite, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        for write: LoggedWrite, _ handle: CacheHandle, _ storeWaiters: inout StoreWaiters,
+        _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
         let stamp = (try? ObjectPatch(decoding: write.record))?.head.latestStamp ?? .zero
         guard stamp > context.routing.flushStamp else {
-            return finish(write, isApplied: true, &context)
+            return finish(write, isApplied: true, &queues, &context)
         }
         let partition = context.routing.partition(of: write.key)
         // An earlier entry may bring it.
-        guard write.index == logs.all[partition.index].replica.applied + 1 else {
-            return finish(write, isApplied: false, &context)
+        guard write.index == all[partition.index].replica.applied + 1 else {
+            return finish(write, isApplied: false, &queues, &context)
         }
         let isLeader = write.ballot.node == context.routing.node
         let members =
@@ -94,43 +98,51 @@ extension Coordination {
         }
         guard !untried.isEmpty else {
             // A follower has merged the leader's copy, which is from after this entry.
-            return isLeader ? skip(write, &context) : finish(write, isApplied: true, &context)
+            return isLeader
+                ? skip(write, &queues, &replies, &context)
+                : finish(write, isApplied: true, &queues, &context)
         }
         var next = write
         next.sources += untried.filter(context.routing.canReach).prefix(1)
         guard next.sources.count > write.sources.count, let node = next.sources.last,
-            awaitCells(
+            storeWaiters.awaitCells(
                 for: .logged(next), bytes: write.record.count, of: handle, from: node, &store,
                 &context)
-        else { return finish(write, isApplied: false, &context) }
+        else { return finish(write, isApplied: false, &queues, &context) }
     }
 
     /// Passes over a patch whose base no replica has, since it would stop the log for good.
-    private mutating func skip(_ write: LoggedWrite, _ context: inout ShardContext) {
+    private mutating func skip(
+        _ write: LoggedWrite, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) {
         let partition = context.routing.partition(of: write.key)
-        logs.skippedCount += 1
+        skippedCount += 1
         // Neither it nor what was evaluated on top of it may be acknowledged.
-        if logs.all[partition.index].state?.pending[write.key] != nil {
-            stepDown(from: partition, forNs: 0, &context)
+        if all[partition.index].state?.pending[write.key] != nil {
+            stepDown(from: partition, forNs: 0, &queues, &replies, &context)
         }
-        finish(write, isApplied: true, &context)
+        finish(write, isApplied: true, &queues, &context)
     }
 
     /// An entry that was not applied is tried again at the next tick.
-    mutating func finish(_ write: LoggedWrite, isApplied: Bool, _ context: inout ShardContext) {
+    mutating func finish(
+        _ write: LoggedWrite, isApplied: Bool, _ queues: inout KeyQueues,
+        _ context: inout ShardContext
+    ) {
         let partition = context.routing.partition(of: write.key)
         let index = partition.index
-        guard logs.all[index].replica.finish(write.index, of: write.ballot, isApplied: isApplied)
+        guard all[index].replica.finish(write.index, of: write.ballot, isApplied: isApplied)
         else {
             if !isApplied {
                 notices.post(.missedWrite(write.key, target: write.ballot.node), &context)
             }
             return
         }
-        guard isApplied, let pending = logs.all[index].state?.pending[write.key],
+        guard isApplied, let pending = all[index].state?.pending[write.key],
             pending.index == write.index
         else { return }
-        logs.all[index].state?.pending[write.key] = nil
-        if pending.object == nil { wakeLog(partition, &context) }
+        all[index].state?.pending[write.key] = nil
+        if pending.object == nil { wakeLog(partition, &queues, &context) }
     }
 }

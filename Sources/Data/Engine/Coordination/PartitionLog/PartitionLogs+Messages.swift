@@ -7,55 +7,60 @@ internal import MartletPlacement
 internal import MartletRecords
 
 /// Peers' messages about partition logs.
-extension Coordination {
+extension PartitionLogs {
     @inline(never)
     mutating func receive(
         _ message: LogMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ conditions: NodeConditions, _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let position = Position(rawValue: message.position)
         let partition = context.routing.partitioning.partition(of: position)
-        logs.prepare(context.routing.partitioning)
+        prepare(context.routing.partitioning)
         // Quorums of topologies that are further apart need not intersect.
         let isCurrent =
             header.epoch >= context.routing.logEpoch(of: partition)
             && context.routing.epoch >= header.fence
         guard
             !message.isRequest
-                || isCurrent && suspension == nil
+                || isCurrent && !conditions.isSuspended
                     && context.routing.logReplicas(of: partition).isStoredHere
         else { return answer(.rejection(promised: .none), partition, link, &context) }
         let index = partition.index
         switch message.body {
         case .canvass:
-            logs.all[index].heard = (node, context.now.monotonicNs)
-            noteCanvass(of: partition, by: node, link: link, &context)
+            all[index].heard = (node, context.now.monotonicNs)
+            noteCanvass(of: partition, by: node, link: link, &queues, &replies, &context)
         case .canvassed(let promised):
-            logs.all[index].candidate?.noteCanvassed(node, promised: promised)
-            advanceElection(partition, &store, &context)
+            all[index].candidate?.noteCanvassed(node, promised: promised)
+            advanceElection(partition, &queues, &store, &context)
         case .prepare(let ballot):
-            guard yield(partition, to: ballot, link, &context) else { return }
-            logs.all[index].replica.promise(ballot, &context)
-            let promise = logs.makePromise(partition, context)
+            guard yield(partition, to: ballot, link, &queues, &replies, &context) else { return }
+            all[index].replica.promise(ballot, &context)
+            let promise = makePromise(partition, context)
             answer(.promise(promise), partition, link, after: context.holdForSync(), &context)
         case .promise(let promise):
             notePeerCounter(promise.counter, &context)
-            logs.all[index].candidate?.note(promise, from: node)
-            advanceElection(partition, &store, &context)
+            all[index].candidate?.note(promise, from: node)
+            advanceElection(partition, &queues, &store, &context)
         case .append(let append):
-            guard yield(partition, to: append.ballot, link, &context) else { return }
-            accept(append, partition, link, &store, &context)
+            guard yield(partition, to: append.ballot, link, &queues, &replies, &context) else {
+                return
+            }
+            accept(append, partition, link, &storeWaiters, &queues, &replies, &store, &context)
         case .acknowledgement(let ack):
             let isMatched =
                 ack.digest != nil && !context.routing.isSplit(since: header)
                 && ack.digest == Self.digest(of: partition, for: node, store, context)
-            guard let resends = logs.all[index].leader?.note(ack, from: node, isMatched: isMatched)
+            guard let resends = all[index].leader?.note(ack, from: node, isMatched: isMatched)
             else { return }
-            if resends { logs.replicate(partition, &context) }
-            reviewLog(partition, &store, &context)
+            if resends { replicate(partition, &context) }
+            reviewLog(partition, &storeWaiters, &queues, &replies, &store, &context)
         case .rejection(let promised):
-            let own = logs.all[index].leader?.ballot ?? logs.all[index].candidate?.ballot
-            if let own, promised > own { stepDown(from: partition, forNs: Self.defeatNs, &context) }
+            let own = all[index].leader?.ballot ?? all[index].candidate?.ballot
+            if let own, promised > own {
+                stepDown(from: partition, forNs: Self.defeatNs, &queues, &replies, &context)
+            }
         }
     }
 
@@ -63,7 +68,7 @@ extension Coordination {
         _ body: LogMessage.Body, _ partition: PartitionID, _ link: LinkID, after hold: Hold = .none,
         _ context: inout ShardContext
     ) {
-        let position = logs.all[partition.index].replica.positions.lowerBound.rawValue
+        let position = all[partition.index].replica.positions.lowerBound.rawValue
         context.effects.append(
             .answer(link, .log(LogMessage(position: position, body)), after: hold))
     }
@@ -75,28 +80,31 @@ extension Coordination {
 
     private mutating func notePeerCounter(_ counter: UInt64, _ context: inout ShardContext) {
         if injected(.restartsCounters) { return }
-        logs.note(counter: counter, &context)
+        note(counter: counter, &context)
     }
 
     /// Gives way to a ballot, or rejects it if a higher one was promised.
     private mutating func yield(
-        _ partition: PartitionID, to ballot: LogBallot, _ link: LinkID,
-        _ context: inout ShardContext
+        _ partition: PartitionID, to ballot: LogBallot, _ link: LinkID, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ context: inout ShardContext
     ) -> Bool {
         let index = partition.index
-        let promised = logs.all[index].replica.promised
+        let promised = all[index].replica.promised
         guard ballot >= promised else {
             answer(.rejection(promised: promised), partition, link, &context)
             return false
         }
         // The leader that a canvass is about to replace goes on meanwhile.
-        if ballot > promised { stepDown(from: partition, forNs: Self.defeatNs, &context) }
-        logs.all[index].heard = (ballot.node, context.now.monotonicNs)
+        if ballot > promised {
+            stepDown(from: partition, forNs: Self.defeatNs, &queues, &replies, &context)
+        }
+        all[index].heard = (ballot.node, context.now.monotonicNs)
         return true
     }
 
     private mutating func accept(
         _ append: LogMessage.Append, _ partition: PartitionID, _ link: LinkID,
+        _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues, _ replies: inout Replies,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let index = partition.index
@@ -109,31 +117,31 @@ extension Coordination {
         var ack = LogMessage.Acknowledgement()
         (ack.ballot, ack.round) = (append.ballot, append.round)
         ack.isDoubtful = context.routing.doubtsLog(of: partition)
-        let isNew = append.ballot != logs.all[index].replica.accepted
-        let last = isNew ? 0 : logs.all[index].replica.last
+        let isNew = append.ballot != all[index].replica.accepted
+        let last = isNew ? 0 : all[index].replica.last
         guard append.previous <= max(last, append.base) else {
             ack.hasGap = true
             return answer(.acknowledgement(ack), partition, link, &context)
         }
-        if isNew { logs.all[index].replica.restart(under: append.ballot, &context) }
-        logs.all[index].replica.commit(through: append.commit)
-        applyDue(partition, &store, &context)
+        if isNew { all[index].replica.restart(under: append.ballot, &context) }
+        all[index].replica.commit(through: append.commit)
+        applyDue(partition, &storeWaiters, &queues, &replies, &store, &context)
         if append.base > max(last, 1) {
-            logs.all[partition.index].noteMissedEntries(&store, &context)
+            all[partition.index].noteMissedEntries(&store, &context)
         }
-        logs.all[index].replica.drop(through: append.base, &context)
+        all[index].replica.drop(through: append.base, &context)
         let sinceNs = isNew ? 0 : context.now.monotonicNs
-        let known = Int(logs.all[index].replica.last - append.previous)
+        let known = Int(all[index].replica.last - append.previous)
         for entry in append.entries.dropFirst(known) {
-            logs.all[index].replica.append(entry, sinceNs: sinceNs, &context)
+            all[index].replica.append(entry, sinceNs: sinceNs, &context)
         }
-        logs.all[index].replica.commit(through: append.commit)
-        applyDue(partition, &store, &context)
-        logs.all[index].replica.settledEpoch = max(
-            logs.all[index].replica.settledEpoch, append.settledEpoch)
-        logs.activate(partition)
+        all[index].replica.commit(through: append.commit)
+        applyDue(partition, &storeWaiters, &queues, &replies, &store, &context)
+        all[index].replica.settledEpoch = max(
+            all[index].replica.settledEpoch, append.settledEpoch)
+        activate(partition)
         (ack.base, ack.settledEpoch) = (
-            logs.all[index].replica.base, logs.all[index].replica.settledEpoch
+            all[index].replica.base, all[index].replica.settledEpoch
         )
         if append.wantsDigest {
             ack.digest = Self.digest(of: partition, for: append.ballot.node, store, context)
@@ -142,7 +150,7 @@ extension Coordination {
         if append.wantsSync || !append.entries.isEmpty {
             notePeerCounter(append.counter, &context)
             (ack.stored, ack.applied) = (
-                logs.all[index].replica.last, logs.all[index].replica.applied
+                all[index].replica.last, all[index].replica.applied
             )
             hold = Self.holdOfAcknowledgement(&context)
         }
@@ -157,5 +165,4 @@ extension Coordination {
         guard !context.routing.unverified.withholds(partition) else { return nil }
         return store.trees[partition, context.routing.share(of: partition, with: node)]?.total.marks
     }
-
 }

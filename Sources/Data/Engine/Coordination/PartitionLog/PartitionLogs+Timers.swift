@@ -7,7 +7,7 @@ internal import MartletRecords
 
 /// What partition logs do without a command: timeouts, topology changes, and their part in moves,
 /// purges and verification.
-extension Coordination {
+extension PartitionLogs {
     /// A leader that commits nothing for this long makes way for another.
     private static let stallNs: UInt64 = 2_000_000_000
     /// A replica that needs a leader waits this long for one, and a step more for each earlier one.
@@ -19,117 +19,130 @@ extension Coordination {
     private static let campaignsMax = 40
 
     @inline(never)
-    mutating func tickLogs(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+    mutating func tick(
+        _ conditions: NodeConditions, _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
         let nowNs = context.now.monotonicNs
-        if nowNs >= logs.nextTickNs {
-            logs.nextTickNs = nowNs + Self.tickNs
-            tickActiveLogs(&store, &context)
+        if nowNs >= nextTickNs {
+            nextTickNs = nowNs + Self.tickNs
+            tickActiveLogs(conditions, &storeWaiters, &queues, &replies, &store, &context)
         }
-        if !logs.unsent.isEmpty || logs.marks.first != nil { noteLogsStored(&store, &context) }
+        if !unsent.isEmpty || marks.first != nil {
+            noteStored(&storeWaiters, &queues, &replies, &store, &context)
+        }
     }
 
-    private mutating func tickActiveLogs(_ store: inout ReplicaStore, _ context: inout ShardContext)
-    {
+    private mutating func tickActiveLogs(
+        _ conditions: NodeConditions, _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
         for partition in context.routing.unverified.awaitingLogs
         where context.isOfThisShard(partition) {
-            logs.prepare(context.routing.partitioning)
-            logs.activate(partition)
+            prepare(context.routing.partitioning)
+            activate(partition)
         }
         var campaigns = Self.campaignsMax
-        logs.bytes = 0
-        for partition in exchange(&logs.active, with: []) {
+        bytes = 0
+        for partition in exchange(&active, with: []) {
             let index = partition.index
-            logs.all[index].replica.retry()
-            applyDue(partition, &store, &context)
-            if logs.all[index].candidate != nil { tickCandidate(partition, &store, &context) }
+            all[index].replica.retry()
+            applyDue(partition, &storeWaiters, &queues, &replies, &store, &context)
+            if all[index].candidate != nil {
+                tickCandidate(partition, &queues, &replies, &store, &context)
+            }
             let isBusy =
-                logs.all[index].leader != nil
-                ? tickLeader(partition, &store, &context)
-                : logs.all[index].candidate != nil
-                    || tickFollower(partition, &campaigns, &store, &context)
-            logs.all[index].trackProgress(nowNs: context.now.monotonicNs)
-            logs.bytes += logs.all[index].replica.bytes
-            if isBusy { logs.active.append(partition) } else { logs.all[index].isActive = false }
+                all[index].leader != nil
+                ? tickLeader(partition, &storeWaiters, &queues, &replies, &store, &context)
+                : all[index].candidate != nil
+                    || tickFollower(partition, &campaigns, conditions, &queues, &store, &context)
+            all[index].trackProgress(nowNs: context.now.monotonicNs)
+            bytes += all[index].replica.bytes
+            if isBusy { active.append(partition) } else { all[index].isActive = false }
         }
     }
 
     private mutating func tickCandidate(
-        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ partition: PartitionID, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        guard let candidate = logs.all[partition.index].candidate else { fatalError("no election") }
+        guard let candidate = all[partition.index].candidate else { fatalError("no election") }
         let nowNs = context.now.monotonicNs
         guard candidate.isReachable(context.routing) else {
-            return stepDown(from: partition, forNs: 0, &context)
+            return stepDown(from: partition, forNs: 0, &queues, &replies, &context)
         }
         guard nowNs < candidate.startedNs + LogCandidate.timeoutNs else {
-            return stepDown(from: partition, forNs: Self.failureNs, &context)
+            return stepDown(from: partition, forNs: Self.failureNs, &queues, &replies, &context)
         }
         if nowNs >= candidate.sentNs + LogLeader.heartbeatNs {
-            logs.all[partition.index].solicit(&context)
+            all[partition.index].solicit(&context)
         }
-        advanceElection(partition, &store, &context)
+        advanceElection(partition, &queues, &store, &context)
     }
 
     /// Returns whether it needs further ticks.
     private mutating func tickLeader(
-        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ partition: PartitionID, _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
-        let (index, nowNs, counter) = (partition.index, context.now.monotonicNs, logs.counter)
-        reviewLog(partition, &store, &context)
+        let (index, nowNs, counter) = (partition.index, context.now.monotonicNs, counter)
+        reviewLog(partition, &storeWaiters, &queues, &replies, &store, &context)
         guard
-            let (isReachable, stalledNs) = logs.all[index].leader.map({
+            let (isReachable, stalledNs) = all[index].leader.map({
                 ($0.quorum.isReachable(context.routing), $0.stalledNs)
             })
         else { return true }
         let isStalled = stalledNs.map { nowNs >= $0 + Self.stallNs } ?? false
         guard isReachable, !isStalled else {
-            stepDown(from: partition, forNs: isReachable ? Self.failureNs : 0, &context)
+            stepDown(
+                from: partition, forNs: isReachable ? Self.failureNs : 0, &queues, &replies,
+                &context)
             return true
         }
-        let late = logs.all[index].state?.replies.filter { $0.deadlineNs <= nowNs } ?? []
-        if !late.isEmpty { logs.all[index].state?.replies.removeAll { $0.deadlineNs <= nowNs } }
-        for held in late { abandon(held, &context) }
-        tickLocks(partition, &context)
-        if logs.all[index].marked < logs.all[index].replica.applied {
-            logs.mark(partition, &context)
+        let late = all[index].state?.replies.filter { $0.deadlineNs <= nowNs } ?? []
+        if !late.isEmpty { all[index].state?.replies.removeAll { $0.deadlineNs <= nowNs } }
+        for held in late { abandon(held, &replies, &context) }
+        tickLocks(partition, &queues, &context)
+        if all[index].marked < all[index].replica.applied {
+            mark(partition, &context)
         }
-        var isBusy = logs.all[index].state.map { $0.resignNs < .max || !$0.locks.isEmpty } ?? false
-        logs.all[index].update { if $0.tick($1, counter: counter, &context) { isBusy = true } }
+        var isBusy = all[index].state.map { $0.resignNs < .max || !$0.locks.isEmpty } ?? false
+        all[index].update { if $0.tick($1, counter: counter, &context) { isBusy = true } }
         return isBusy
     }
 
     private mutating func tickFollower(
-        _ partition: PartitionID, _ campaigns: inout Int, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ partition: PartitionID, _ campaigns: inout Int, _ conditions: NodeConditions,
+        _ queues: inout KeyQueues, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         let (index, nowNs) = (partition.index, context.now.monotonicNs)
         let replicas = context.routing.logReplicas(of: partition)
         let isDoubtful = context.routing.doubtsLog(of: partition)
         // An old topology may be wrong about who has the partition.
-        guard context.confirmation.isConfirmed, suspension == nil,
+        guard context.confirmation.isConfirmed, !conditions.isSuspended,
             !isDoubtful || context.routing.unverified.topologyState == .current
-        else { return suspension == nil }
+        else { return !conditions.isSuspended }
         guard let place = replicas.holderPlace(of: context.routing.node) else {
-            logs.all[index].replica.clear(&context)
+            all[index].replica.clear(&context)
             context.routing.unverified.noteLogRecovered(partition)
             return false
         }
         guard
-            isDoubtful || logs.holdsUpMove(partition, &context.routing)
-                || logs.all[index].replica.contains(where: { _, _ in true })
+            isDoubtful || holdsUpMove(partition, &context.routing)
+                || all[index].replica.contains(where: { _, _ in true })
         else { return false }
         var dueNs: UInt64 = 0
-        if !isDoubtful, let heard = logs.all[index].heard {
+        if !isDoubtful, let heard = all[index].heard {
             let isLive = context.routing.canReach(heard.node)
             dueNs = heard.atNs + (isLive ? Self.silenceNs : 0) + UInt64(place) * Self.silenceStepNs
         }
-        guard nowNs >= dueNs, campaigns > 0, !isLeaving, !context.isSpaceExhausted,
-            !logs.all[index].avoids(context.routing.node, nowNs: nowNs)
+        guard nowNs >= dueNs, campaigns > 0, !conditions.isLeaving, !context.isSpaceExhausted,
+            !all[index].avoids(context.routing.node, nowNs: nowNs)
         else { return true }
-        if campaign(for: partition, &store, &context) {
+        if campaign(for: partition, &queues, &store, &context) {
             campaigns -= 1
         } else {
-            logs.all[index].avoid(context.routing.node, untilNs: nowNs + Self.defeatNs)
+            all[index].avoid(context.routing.node, untilNs: nowNs + Self.defeatNs)
         }
         return true
     }
@@ -137,50 +150,52 @@ extension Coordination {
     // MARK: Topology changes
 
     /// Call after the routing has adopted a topology.
-    mutating func followLogs(_ context: inout ShardContext) {
-        guard context.routing.linearizable.isUsed else { return }
-        logs.prepare(context.routing.partitioning)
-        forwarding.forgetRefusals()
-        wakeRetries(&context)
-        for partition in context.routing.partitioning.all.prefix(logs.all.count)
-        where logs.all[partition.index].replica.promised != .none
-            || logs.all[partition.index].isActive
+    mutating func followTopology(
+        _ queues: inout KeyQueues, _ replies: inout Replies, _ context: inout ShardContext
+    ) {
+        prepare(context.routing.partitioning)
+        for partition in context.routing.partitioning.all.prefix(all.count)
+        where all[partition.index].replica.promised != .none
+            || all[partition.index].isActive
         {
             let index = partition.index
-            logs.activate(partition)
-            wakeLog(partition, &context)
-            guard let former = logs.all[index].leader?.quorum ?? logs.all[index].candidate?.quorum,
+            activate(partition)
+            wakeLog(partition, &queues, &context)
+            guard let former = all[index].leader?.quorum ?? all[index].candidate?.quorum,
                 case let quorum = LogQuorum(of: partition, &context.routing), quorum != former
             else { continue }
             // Only a leader whose log a quorum has taken may carry it over to other replicas.
-            guard let start = logs.all[index].leader?.start,
-                logs.all[index].replica.commit >= start,
+            guard let start = all[index].leader?.start,
+                all[index].replica.commit >= start,
                 quorum.members.contains(context.routing.node)
             else {
-                stepDown(from: partition, forNs: 0, &context)
+                stepDown(from: partition, forNs: 0, &queues, &replies, &context)
                 continue
             }
-            let first = logs.append(.empty, to: partition, &context)
-            logs.all[index].leader?.follow(quorum, from: first)
+            let first = append(.empty, to: partition, &context)
+            all[index].leader?.follow(quorum, from: first)
         }
     }
 
     /// After a flush, a reassignment or a rollback, what a leader knows of its keys is void.
-    mutating func interruptLogs(_ change: Routing.Change, _ context: inout ShardContext) {
+    mutating func interrupt(
+        _ change: Routing.Change, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) {
         guard change.isFlush || !change.isMove else { return }
-        for partition in context.routing.partitioning.all.prefix(logs.all.count)
+        for partition in context.routing.partitioning.all.prefix(all.count)
         where change.concerns(partition) {
-            stepDown(from: partition, forNs: 0, &context)
+            stepDown(from: partition, forNs: 0, &queues, &replies, &context)
         }
     }
 
     // MARK: What waits for logs
 
     /// The latest epoch that this shard may report as settled: see `MoveProgress`.
-    func logsSettledEpoch(_ routing: Routing) -> UInt64 {
+    func settledEpoch(_ routing: Routing, _ keyLocks: KeyLocks) -> UInt64 {
         var (routing, epoch) = (routing, UInt64.max)
         for transfer in routing.transfers
-        where !logs.all.isEmpty && logs.holdsUpMove(transfer.partition, &routing) {
+        where !all.isEmpty && holdsUpMove(transfer.partition, &routing) {
             epoch = min(epoch, transfer.since - 1)
         }
         guard let change = routing.linearizable.change, change.stage == .draining else {
@@ -189,8 +204,8 @@ extension Coordination {
         let isDraining = { (key: ObjectKey) in routing.access(to: key).isDraining }
         let isUsed =
             keyLocks.all.contains { isDraining($0.key) }
-            || logs.active.contains { partition in
-                let log = logs.all[partition.index]
+            || active.contains { partition in
+                let log = all[partition.index]
                 return log.replica.contains { entry, _ in
                     entry.key.map { isDraining(ObjectKey($0)) } ?? false
                 }
@@ -198,5 +213,4 @@ extension Coordination {
             }
         return isUsed ? min(epoch, change.since - 1) : epoch
     }
-
 }

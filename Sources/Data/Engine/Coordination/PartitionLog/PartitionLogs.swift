@@ -8,6 +8,8 @@ internal import MartletPlacement
 internal import MartletRecords
 
 /// The logs of a shard's partitions. An idle one costs no time and no message.
+///
+/// Start reading at `route` in `PartitionLogs+Commands.swift`.
 struct PartitionLogs: Sendable {
     /// What a leader's own disk will have once a batch is durable.
     struct Mark: Sendable {
@@ -39,6 +41,7 @@ struct PartitionLogs: Sendable {
     var nextTickNs: UInt64 = 0
     /// Whether leaders tell their followers of each commit at once.
     var announcesCommits = false
+    var notices = Outbox<CoordinationNotice>()
     /// The highest write counter that this shard has issued or seen.
     private(set) var counter: UInt64 = 0
     private var storedCounter: UInt64 = 0

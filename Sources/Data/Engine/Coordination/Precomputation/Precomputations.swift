@@ -11,9 +11,15 @@ internal import MartletRecords
 /// A worker computes on a snapshot while the key's requests wait, and the loop stores the new pages
 /// in slices. The requests then go on as if they had just arrived, and find the `Precomputed`
 /// result. One runs at a time, which bounds the memory and leaves workers for loads.
-extension Coordination {
+struct Precomputations: Sendable {
+    /// In order of arrival. Only the first is past `queued`.
+    private var jobs: [Precomputation] = []
+
+    @inline(__always) var isEmpty: Bool { jobs.isEmpty }
+    var indices: Range<Int> { jobs.indices }
+
     func isPrecomputing(_ key: ObjectKey) -> Bool {
-        precomputations.contains { $0.result.key == key }
+        jobs.contains { $0.result.key == key }
     }
 
     // MARK: Commands
@@ -21,8 +27,8 @@ extension Coordination {
     /// Whether the command must wait for a worker, on its own behalf or another's.
     @inline(never)
     mutating func awaitsPrecomputation(
-        _ command: PendingCommand, _ handle: CacheHandle, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ command: PendingCommand, _ handle: CacheHandle, _ lockService: inout LockService,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         let (request, nowMs) = (command.request, context.now.wallMs)
         guard request.locking != .exempt else { return false }
@@ -32,25 +38,25 @@ extension Coordination {
             request.operation.processes(over: sizeMax, of: $0, nowMs: nowMs)
         }
         // A transaction is about to change the key.
-        guard isLong, keyLocks.claimsEndNs(on: request.key) == nil else { return false }
+        guard isLong, lockService.keyLocks.claimsEndNs(on: request.key) == nil else { return false }
         let staged = store.privateCopy(of: handle, as: nil)
         return precompute(
             request.operation, on: staged, nowMs: nowMs, sequence: command.sequence, &store,
             &context)
     }
 
-    /// The same for a step of the branch at `index`. Returns whether it has taken the request.
+    /// The same for a step of a branch. Returns whether it has taken the request.
     @inline(never)
     mutating func defers(
-        _ step: TransactionStep, _ request: Request, branch index: Int, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ step: TransactionStep, _ request: Request, on branch: inout Branch,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         switch step.kind {
         case .begin, .release: return false
         case .run(let operation, _) where operation.mayProcessMuch && !isPrecomputing(request.key):
-            guard !branches[at: index].isPrepared else { return false }
-            branches[at: index].setClock(step.nowMs)
-            let (staged, nowMs) = (branches[at: index].staged, branches[at: index].nowMs)
+            guard !branch.isPrepared else { return false }
+            branch.setClock(step.nowMs)
+            let (staged, nowMs) = (branch.staged, branch.nowMs)
             guard
                 operation.processes(
                     over: context.settings.loopSizeMax, of: staged.entry.object, nowMs: nowMs),
@@ -58,13 +64,13 @@ extension Coordination {
             else { return false }
         case .run, .prepare, .commit, .commitTogether: break
         }
-        guard let place = precomputations.firstIndex(where: { $0.result.key == request.key }) else {
+        guard let place = jobs.firstIndex(where: { $0.result.key == request.key }) else {
             return false
         }
-        precomputations[place].steps.append(request)
+        jobs[place].steps.append(request)
         if case .peer = request.origin {
             let dueNs = context.deadlineNs(timeoutMs: request.consistency.timeoutMs / 2)
-            precomputations[place].refusalNs = min(precomputations[place].refusalNs, dueNs)
+            jobs[place].refusalNs = min(jobs[place].refusalNs, dueNs)
         }
         return true
     }
@@ -104,7 +110,7 @@ extension Coordination {
         guard Precomputed.isWorthRewriting(size: own.cellsSize, for: record, settings),
             !isPatch || !own.isUnknown, context.accepts(write.header, about: key),
             context.routing.holds(key), indexOfRecord(on: key) == nil,
-            precomputations.reduce(0, { $0 + ($1.recordSize ?? 0) }) < settings.writeBytesMax,
+            jobs.reduce(0, { $0 + ($1.recordSize ?? 0) }) < settings.writeBytesMax,
             mayPrecompute(.record(record), on: own, key, sequence: 0, context),
             let pages = store.emptyPages(of: key, context)
         else { return false }
@@ -115,51 +121,32 @@ extension Coordination {
             else { return }
             result.rewrite(delta.head, for: record, into: pages, settings)
         }
-        precomputations[precomputations.count - 1].write = write
+        jobs[jobs.count - 1].write = write
         return true
     }
 
-    /// Whether the message waits behind a write of its key, as if the network had delayed it.
-    @inline(never)
-    mutating func holdsBack(
-        _ waiting: EarlyMessages.Waiting, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Bool {
+    /// Keeps a message behind a write of its key, as if the network had delayed it, and returns
+    /// nil. Otherwise returns the messages that must be served before it.
+    mutating func holdBack(_ waiting: EarlyMessages.Waiting, _ context: borrowing ShardContext)
+        -> [EarlyMessages.Waiting]?
+    {
         guard let key = waiting.message.orderedKey, let index = indexOfRecord(on: ObjectKey(key)),
-            precomputations[index].write != nil
-        else { return false }
-        guard precomputations[index].laterMessages.hasRoom(context.settings) else {
-            releaseMessages(at: index, &store, &context)
-            return false
+            jobs[index].write != nil
+        else { return [] }
+        guard jobs[index].laterMessages.hasRoom(context.settings) else {
+            return takeMessages(at: index)
         }
-        precomputations[index].laterMessages.append(waiting)
-        return true
+        jobs[index].laterMessages.append(waiting)
+        return nil
     }
 
-    /// Serves all held messages at once, so that a lost node's locks go with its others.
-    mutating func releaseMessages(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        for index in precomputations.indices { releaseMessages(at: index, &store, &context) }
-    }
-
-    private mutating func releaseMessages(
-        at index: Int, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        guard let write = precomputations[index].write.take() else { return }
-        let later = precomputations[index].laterMessages.take()
-        serve(held: [write] + later, &store, &context)
-    }
-
-    private mutating func serve(
-        held: [EarlyMessages.Waiting], _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        for one in held {
-            serve(
-                one.late(nowNs: context.now.monotonicNs), from: one.node, link: one.link,
-                one.header, &store, &context)
-        }
+    mutating func takeMessages(at index: Int) -> [EarlyMessages.Waiting] {
+        guard let write = jobs[index].write.take() else { return [] }
+        return [write] + jobs[index].laterMessages.take()
     }
 
     private func indexOfRecord(on key: ObjectKey) -> Int? {
-        precomputations.firstIndex { $0.result.key == key && $0.recordSize != nil }
+        jobs.firstIndex { $0.result.key == key && $0.recordSize != nil }
     }
 
     // MARK: Running
@@ -168,7 +155,7 @@ extension Coordination {
         _ subject: Precomputed.Subject, on object: Object, _ key: ObjectKey, sequence: UInt64,
         _ context: borrowing ShardContext
     ) -> Bool {
-        guard precomputations.count < Precomputation.countMax else { return false }
+        guard jobs.count < Precomputation.countMax else { return false }
         return !context.precomputed.contains(
             subject, on: key, base: object.fingerprint, sequence: sequence)
     }
@@ -180,14 +167,14 @@ extension Coordination {
         let empty = Precomputed(
             key: key, subject: subject, base: object.fingerprint, nowMs: nowMs,
             startedNs: context.now.monotonicNs)
-        precomputations.append(Precomputation(result: empty, stage: .queued(work)))
+        jobs.append(Precomputation(result: empty, stage: .queued(work)))
         startWorker(&context)
     }
 
-    private mutating func startWorker(_ context: inout ShardContext) {
-        guard case .queued(let work) = precomputations.first?.stage else { return }
-        precomputations[0].stage = .running
-        let empty = precomputations[0].result
+    mutating func startWorker(_ context: inout ShardContext) {
+        guard case .queued(let work) = jobs.first?.stage else { return }
+        jobs[0].stage = .running
+        let empty = jobs[0].result
         let job = BulkWork.readPages(
             {
                 var result = empty
@@ -197,10 +184,10 @@ extension Coordination {
         context.effects.append(.bulk(job, after: .none))
     }
 
-    mutating func notePrecomputed(
+    mutating func noteResult(
         _ given: Precomputed, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        guard case .running = precomputations.first?.stage else {
+        guard case .running = jobs.first?.stage else {
             fatalError("no worker was running")
         }
         var result = given
@@ -208,76 +195,54 @@ extension Coordination {
         if let pages = result.pages.take(), !store.addCopy(pages, of: result.key, &context) {
             (result.object, result.pageChanges) = (nil, [])
         }
-        (precomputations[0].result, precomputations[0].stage) = (result, .storing(batch: 0))
-        storePrecomputed(&store, &context)
+        (jobs[0].result, jobs[0].stage) = (result, .storing(batch: 0))
     }
 
-    /// Stores the next slice of pages once the last is written, and ends the wait after them all.
-    @inline(never)
-    mutating func storePrecomputed(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        guard case .storing(let batch) = precomputations.first?.stage else { return }
+    /// Stores the next slice of pages once the last is written. Returns whether the first
+    /// precomputation is complete.
+    mutating func storePages(_ store: inout ReplicaStore, _ context: inout ShardContext) -> Bool {
+        guard case .storing(let batch) = jobs.first?.stage else { return false }
         // A copy that was dropped counts as corrupt, and its range is deleted.
-        if precomputations[0].result.object?.isCorrupt == true
-            || batch > 0 && context.isSpaceExhausted
-        {
-            if let object = precomputations[0].result.object.take() {
+        if jobs[0].result.object?.isCorrupt == true || batch > 0 && context.isSpaceExhausted {
+            if let object = jobs[0].result.object.take() {
                 store.copies.keep(holding: object, untilNs: 0)
             }
-            precomputations[0].result.pageChanges = []
-            return finishPrecomputation(&store, &context)
+            jobs[0].result.pageChanges = []
+            return true
         }
-        guard batch <= context.batches.written else { return }
-        guard !precomputations[0].result.pageChanges.isEmpty else {
-            if batch > 0, let object = precomputations[0].result.object {
+        guard batch <= context.batches.written else { return false }
+        guard !jobs[0].result.pageChanges.isEmpty else {
+            if batch > 0, let object = jobs[0].result.object {
                 let untilNs = context.now.monotonicNs + PrecomputedResults.keptNs
                 store.copies.keep(holding: object, untilNs: untilNs)
             }
-            return finishPrecomputation(&store, &context)
+            return true
         }
         var room = context.settings.pageLimits.stepSize
-        while room > 0, let change = precomputations[0].result.pageChanges.popLast() {
+        while room > 0, let change = jobs[0].result.pageChanges.popLast() {
             if case .put(_, let key, let value) = change { room -= key.count + value.count }
             context.write(change)
         }
-        precomputations[0].stage = .storing(batch: context.batches.open)
+        jobs[0].stage = .storing(batch: context.batches.open)
+        return false
     }
 
-    private mutating func finishPrecomputation(
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        var done = precomputations.removeFirst()
-        let result = done.result
-        context.precomputed.add(result, after: lastSequence, context.now)
-        // Enough for a round, in which the other replicas take at least 4 KiB per millisecond.
-        let extraMs = UInt32(clamping: 100 + (result.record?.count ?? 0) / 4096)
-        for lane in queues.allLanes {
-            let request = queues[queues.head(of: lane)].command.request
-            guard request.key == result.key, request.mayBeForwarded else { continue }
-            extendTimeouts(in: lane, by: extraMs, context.now)
-        }
-        if let write = done.write {
-            serve(held: [write] + done.laterMessages.take(), &store, &context)
-        }
-        for step in done.steps { admit(step, &store, &context) }
-        wakeRetries(&context)
-        startWorker(&context)
-    }
+    mutating func removeFirst() -> Precomputation { jobs.removeFirst() }
 
     /// Refuses forwarded steps in time, so that their sender allows more and sends them again.
-    mutating func tickPrecomputations(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+    mutating func tick(_ replies: inout Replies, _ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
         context.precomputed.tick(nowNs: nowNs, into: &context.effects)
-        for index in precomputations.indices where precomputations[index].refusalNs <= nowNs {
-            precomputations[index].refusalNs = .max
-            for step in exchange(&precomputations[index].steps, with: []) {
+        for index in jobs.indices where jobs[index].refusalNs <= nowNs {
+            jobs[index].refusalNs = .max
+            for step in exchange(&jobs[index].steps, with: []) {
                 if case .peer = step.origin {
-                    refuse(step, CoordinationError.lockTimeout, .locked, &context)
+                    replies.refuse(step, CoordinationError.lockTimeout, .locked, &context)
                 } else {
-                    precomputations[index].steps.append(step)
+                    jobs[index].steps.append(step)
                 }
             }
         }
-        storePrecomputed(&store, &context)
     }
 }
 

@@ -150,8 +150,8 @@ extension Coordination {
         if lastWrites.release(id, of: handle, &store) {
             notices.post(.overwriteEnded(store.withEntry(handle) { $0.key }), &context)
         }
-        guard !keyLocks.isEmpty, case let key = store.withEntry(handle, { $0.key }),
-            keyLocks.contains(key)
+        guard !lockService.keyLocks.isEmpty, case let key = store.withEntry(handle, { $0.key }),
+            lockService.keyLocks.contains(key)
         else { return }
         notices.post(.grantLocks(key), &context)
     }

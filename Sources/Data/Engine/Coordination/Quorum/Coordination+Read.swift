@@ -23,7 +23,7 @@ extension Coordination {
         let (key, nowNs) = (queues[queue].key, context.now.monotonicNs)
         // The round's messages would wait for the key's batch.
         if context.isSpaceExhausted, store.batch(of: handle) > context.batches.written,
-            Self.canRunElsewhere(queues[head].command.request)
+            queues[head].command.request.canRunElsewhere
         {
             refuse(dequeue(head).request, CoordinationError.diskFull, .diskFull, &context)
             return false
@@ -78,7 +78,7 @@ extension Coordination {
                 deadlineNs: deadlineNs,
                 fingerprint: fingerprint, locks: locks))
         queues.begin(.reading(id), on: queue)
-        if logged != nil { noteLoggedRead(id, of: key, &context) }
+        if logged != nil { logs.noteLoggedRead(id, of: key, among: reads.rounds, &context) }
         store.pin(handle)
         store.retainSnapshot(handle)
         let check = PeerMessage.check(
@@ -190,7 +190,8 @@ extension Coordination {
         let isLogged = !logs.reads.isEmpty && logs.finishLoggedRead(result, &context)
         let isUsable =
             !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
-            && (intents.isEmpty || !hasMissedIntent(result, &store, &context))
+            && (lockService.intents.isEmpty
+                || !lockService.hasMissedIntent(result, &queues, &store, &context))
         if isUsable, isReplicated {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }
         }
@@ -256,9 +257,9 @@ extension Coordination {
             let command = queues[id].command
             var request = command.request
             if request.locking == .claims {
-                beginBranch(
+                participant.beginBranch(
                     for: dequeue(id), handle, result.heldLocks, isComplete: result.isComplete,
-                    &store, &context)
+                    &replies, &store, &context)
                 continue
             }
             if request.locking == .kept, request.needsLock(result.replicas) { break }

@@ -104,7 +104,7 @@ extension Coordination {
             let work = StoreWaiters.Work.copy(
                 read: id, from: node, record: record, fetches: fetches + 1)
             if fetches < ReplicaStore.fetchesMax,
-                awaitCells(
+                storeWaiters.awaitCells(
                     for: work, bytes: record.count, of: round.handle, from: node, &store, &context)
             {
                 return
@@ -210,7 +210,8 @@ extension Coordination {
         guard nowNs < round.deadlineNs else {
             // Its commands have timers of their own, which a renewed lease has extended.
             if round.isAwaitingLocks,
-                keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id) != nil
+                lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
+                    != nil
             {
                 return backOff(id, &store, &context)
             }
@@ -224,7 +225,8 @@ extension Coordination {
             var dueNs = nowNs < round.locks.untilNs ? round.locks.untilNs : .max
             // A replica that waits for a transaction has not stalled.
             if dueNs == .max,
-                keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id) != nil
+                lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
+                    != nil
             {
                 dueNs = nowNs + Self.claimCheckNs
             }

@@ -22,16 +22,18 @@ extension Coordination {
         let unreached = context.routing.unreachedPlaces(of: replicas)
         let needs = WriteNeeds(mutation, of: command.request.operation)
         let size = needs.isPartial ? store.withObject(handle) { $0.payloadSize } : 0
-        guard !rejectWrite(command.request, needs, size: size, replicas, unreached, &context) else {
+        guard
+            !replies.rejectWrite(command.request, needs, size: size, replicas, unreached, &context)
+        else {
             return
         }
-        if needs.consumes, rejectAfterFailure(command, replicas, &context) { return }
+        if needs.consumes, replies.rejectAfterFailure(command, replicas, &context) { return }
         context.counters.writes += 1
         if store.isFallbackCopy(handle) { context.counters.fallbackWrites += 1 }
         let mayRetire = needs.isPartial && command.request.readsMajority(of: replicas)
         let (record, dot) =
             context.feed.isOn
-            ? applyNotingChange(
+            ? replies.applyNotingChange(
                 mutation, for: command.request, handle, mayRetire: mayRetire, &store, &context)
             : store.apply(mutation, to: handle, mayRetire: mayRetire, &context)
         guard !record.isEmpty else {
@@ -148,7 +150,7 @@ extension Coordination {
     /// More batches are written or durable, so this node's own copies count.
     mutating func noteStored(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         if !precomputations.isEmpty { storePrecomputed(&store, &context) }
-        if !logs.all.isEmpty { noteLogsStored(&store, &context) }
+        if !logs.all.isEmpty { logs.noteStored(&storeWaiters, &queues, &replies, &store, &context) }
         while let (id, isDurable) = writes.localWrites.popSafe(
             written: context.batches.written, durable: context.batches.durable)
         {
@@ -213,6 +215,7 @@ extension Coordination {
         case .none: break
         case .acknowledge:
             respond(to: recipients.origin, recipients.reply, &context)
+            if case .probe = recipients.origin { wakeRetries(&context) }
             for read in recipients.reads {
                 respond(to: read.command.request.origin, read.reply, &context)
             }

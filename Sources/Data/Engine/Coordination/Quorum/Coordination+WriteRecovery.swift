@@ -151,15 +151,23 @@ extension Coordination {
         guard isDropped, let command = round.command else {
             return respond(to: round.recipients.origin, CoordinationError.abandoned, &context)
         }
-        unansweredChanges[command.request.origin] = nil
-        repeated.insert(command.request.origin)
+        replies.unansweredChanges[command.request.origin] = nil
+        replies.repeated.insert(command.request.origin)
         undone.append(command)
+    }
+
+    @inline(never)
+    mutating func noteFailedWrite(_ id: UInt64, _ now: Now) {
+        guard let round = writes.rounds[id], round.isPartial else { return }
+        replies.failedWrites.noteFailure(
+            of: FailedWrites.subject(round.key.position, round.quorum.requirement),
+            nowNs: now.monotonicNs)
     }
 }
 
 extension WriteRound {
     /// How this node remembers that `target` has missed the write.
-    fileprivate func hint(for target: NodeNumber) -> Coordination.Notice {
+    fileprivate func hint(for target: NodeNumber) -> CoordinationNotice {
         !ObjectPatch.isPatch(record)
             ? .keepHint(key, record: record, target: target, write: nil)
             : .missedWrite(key, target: target)

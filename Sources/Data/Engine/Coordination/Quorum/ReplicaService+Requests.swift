@@ -15,93 +15,14 @@ enum HintRequest: InFlight {
 }
 
 /// Requests of other coordinators.
-extension Coordination {
+extension ReplicaService {
+    /// Serves a write or a check, after loading the object if need be.
     @inline(__always)
     mutating func serve(
-        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        if !precomputations.isEmpty,
-            holdsBack(.init(message, from: node, link: link, header, context.now), &store, &context)
-        {
-            return
-        }
-        if case .write(
-            let id, let key, let wantsDurability, let record, let timeoutMs, let wantsUncovered,
-            let usesReserve) =
-            message
-        {
-            // No changed cell takes less than a 32nd of its counted size.
-            if record.count > context.settings.loopSizeMax / 32,
-                precomputes(
-                    record, of: ObjectKey(key),
-                    .init(message, from: node, link: link, header, context.now), &store, &context)
-            {
-                return
-            }
-            // What lies beside the write here may have been purged long ago.
-            let reports =
-                wantsUncovered
-                && !context.confirmation.mayBeBehindPurge(
-                    context.routing.partition(of: ObjectKey(key)))
-            let event = StoreWaiters.Work.write(
-                StoreWaiters.PeerWrite(
-                    link: link, id: id, record: record, node: node,
-                    wantsDurability: wantsDurability,
-                    wantsReport: reports, usesReserve: usesReserve))
-            serve(event, id: id, ObjectKey(key), header, timeoutMs, link: link, &store, &context)
-        } else if case .check(let id, let key, let fingerprint, let timeoutMs) = message {
-            guard timeoutMs > 0 else { return context.dropLate(id, link) }
-            if !store.hints.accounts.isEmpty, BackgroundRequestKind(of: id) == nil,
-                store.hints.delaysRead(of: ObjectKey(key), by: node, context)
-            {
-                return context.refuse(id, .locked, link)
-            }
-            serve(
-                .check(link, id: id, fingerprint: fingerprint), id: id, ObjectKey(key), header,
-                timeoutMs, link: link, &store, &context)
-        } else if case .lock(let id, let key, let mode, let fingerprint, let timeoutMs) =
-            message
-        {
-            serveLock(
-                id, on: ObjectKey(key), mode: mode,
-                KeyLocks.Check(node: node, fingerprint: fingerprint, header: header),
-                timeoutMs: timeoutMs, link: link, &store, &context)
-        } else if case .unlock(let id, let key) = message {
-            unlock(ObjectKey(key), of: KeyLocks.Owner(round: id, link: link), &store, &context)
-        } else if case .intent = message {
-            serveIntent(message, link: link, header, &context)
-        } else if case .forward(let id, let consistency, let arguments) = message {
-            receiveForwarded(id, consistency, arguments, link: link, header, &store, &context)
-        } else if case .hint(let id, let target, let name, let wantsDurability, let record) =
-            message
-        {
-            let key = ObjectKey(name)
-            guard context.accepts(header, about: key) else {
-                return context.refuse(id, .epoch, link)
-            }
-            guard target != context.routing.node,
-                context.routing.replicas(of: key).holderPlace(of: target) != nil
-            else { return context.refuse(id, .notReplica, link) }
-            let receipt = HintTask.Receipt(
-                token: token(for: .peerHint(link, id: id)), wantsDurability: wantsDurability,
-                isLocalWrite: false)
-            store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
-        } else if case .cellsWanted(let id, let key, let query) = message {
-            serve(
-                .cellQuery(link, id: id, query: query), id: id, ObjectKey(key), header,
-                PeerMessage.unlimitedPatienceMs, link: link, &store, &context)
-        } else if case .epochWanted(let id) = message {
-            context.effects.append(
-                .answer(link, .epochTold(id: id, epoch: context.routing.epoch), after: .none))
-        }
-    }
-
-    /// Serves a write or a check, after loading the object if need be.
-    mutating func serve(
         _ event: StoreWaiters.Work, id: UInt64, _ key: ObjectKey, _ header: PeerFrameHeader,
-        _ timeoutMs: UInt32, link: LinkID, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ timeoutMs: UInt32, link: LinkID, _ lockService: inout LockService,
+        _ logs: inout PartitionLogs, _ storeWaiters: inout StoreWaiters,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if injected(.fencesByNode), header.epoch < context.routing.epoch {
             return context.refuse(id, .epoch, link)
@@ -119,11 +40,13 @@ extension Coordination {
                 .read(token(for: .check(link, id: id, fingerprint: fingerprint))), key, &context)
         }
         if replicas.isUnverified, event.isCheck,
-            let refusal = ReplicaService.refusal(ofCheck: id, replicas, &context)
+            let refusal = Self.refusal(ofCheck: id, replicas, &context)
         {
             return context.refuse(id, refusal, link)
         }
-        if let handle = store.find(key, &context) { return serve(event, handle, &store, &context) }
+        if let handle = store.find(key, &context) {
+            return serveLoaded(event, handle, &lockService, &logs, &storeWaiters, &store, &context)
+        }
         guard timeoutMs > 0 else { return context.dropLate(id, link) }
         let deadlineNs = context.deadlineNs(timeoutMs: timeoutMs)
         let bytes = if case .write(let write) = event { write.record.count } else { 0 }
@@ -134,18 +57,22 @@ extension Coordination {
     }
 
     /// Serves a write or a check whose object is in memory.
-    mutating func serve(
-        _ work: StoreWaiters.Work, _ handle: CacheHandle, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+    @inline(__always)
+    mutating func serveLoaded(
+        _ work: StoreWaiters.Work, _ handle: CacheHandle, _ lockService: inout LockService,
+        _ logs: inout PartitionLogs, _ storeWaiters: inout StoreWaiters,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         context.pacer.notePeerRequest()
         switch work {
         case .write(var write):
             let refusals = context.counters.refusals
-            guard !ReplicaService.take(write, handle: handle, &store, &context) else {
+            guard !Self.take(write, handle: handle, &store, &context) else {
                 // Coordinators do not count on a replica below its disk floor.
-                if !intents.isEmpty, context.counters.refusals == refusals || context.isSpaceLow {
-                    intents.noteWrite(
+                if !lockService.intents.isEmpty,
+                    context.counters.refusals == refusals || context.isSpaceLow
+                {
+                    lockService.intents.noteWrite(
                         write.record, on: store.withEntry(handle) { $0.key }, &context)
                 }
                 return
@@ -153,12 +80,12 @@ extension Coordination {
             write.fetches += 1
             let isWaiting =
                 write.fetches <= ReplicaStore.fetchesMax
-                && awaitCells(
+                && storeWaiters.awaitCells(
                     for: .write(write), bytes: write.record.count, of: handle, from: write.node,
                     &store, &context)
             if !isWaiting { context.refuse(write.id, .overloaded, write.link) }
         case .cellQuery(let link, let id, let query):
-            ReplicaService.sendCells(query, id, handle: handle, link: link, &store, &context)
+            Self.sendCells(query, id, handle: handle, link: link, &store, &context)
         case .check(let link, let id, let fingerprint):
             // Such a check names the time of an expiry, which a write in the log may have averted.
             if BackgroundRequestKind(of: id) == .expiry,
@@ -167,35 +94,41 @@ extension Coordination {
             {
                 return context.refuse(id, .overloaded, link)
             }
-            if !intents.isEmpty, BackgroundRequestKind(of: id) == nil,
+            if !lockService.intents.isEmpty, BackgroundRequestKind(of: id) == nil,
                 case let key = store.withEntry(handle, { $0.key }),
-                intents.blocks(
-                    key, isOrdered: keyLocks.contains(.init(round: id, link: link), on: key),
+                lockService.intents.blocks(
+                    key,
+                    isOrdered: lockService.keyLocks.contains(.init(round: id, link: link), on: key),
                     &context)
             {
                 return context.refuse(id, .locked, link)
             }
-            ReplicaService.compare(fingerprint, id, handle: handle, link: link, &store, &context)
+            Self.compare(fingerprint, id, handle: handle, link: link, &store, &context)
         case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
         }
-    }
-
-    /// Resumes `work` once the cells that the entry lacks have come from `node`; false without
-    /// room.
-    mutating func awaitCells(
-        for work: StoreWaiters.Work, bytes: Int, of handle: CacheHandle, from node: NodeNumber,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Bool {
-        // The fetch has a timeout of its own, and no load has the number 0.
-        storeWaiters.add(work, bytes: bytes, nowNs: context.now.monotonicNs) {
-            store.awaitCells(of: handle, from: node, for: $0, &context) ? 0 : nil
-        } != nil
     }
 
     // MARK: Hints
 
     mutating func token(for request: HintRequest) -> WaiterToken {
         WaiterToken(owner: .coordination, number: hintRequests.insert(request))
+    }
+
+    mutating func keepHint(
+        _ id: UInt64, _ record: [UInt8], of key: ObjectKey, for target: NodeNumber,
+        wantsDurability: Bool, link: LinkID, _ header: PeerFrameHeader, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard context.accepts(header, about: key) else {
+            return context.refuse(id, .epoch, link)
+        }
+        guard target != context.routing.node,
+            context.routing.replicas(of: key).holderPlace(of: target) != nil
+        else { return context.refuse(id, .notReplica, link) }
+        let receipt = HintTask.Receipt(
+            token: token(for: .peerHint(link, id: id)), wantsDurability: wantsDurability,
+            isLocalWrite: false)
+        store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
     }
 
     mutating func finishHintTask(

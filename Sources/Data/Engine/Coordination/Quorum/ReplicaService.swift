@@ -5,8 +5,12 @@ internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
 
-/// Serves coordinators' writes and digest checks from this node's copy of an object.
-enum ReplicaService {
+/// Serves coordinators' writes and digest checks from this node's copy of an object, or as a
+/// fallback from its hints.
+struct ReplicaService: Sendable {
+    /// By the number of their `WaiterToken`.
+    var hintRequests = FlightTable<HintRequest>()
+    var notices = Outbox<CoordinationNotice>()
 
     /// Merges a write or a read repair, and responds once it is as durable as requested.
     /// Returns false, without a response, for a patch that this replica cannot complete.
@@ -162,5 +166,4 @@ enum ReplicaService {
         case .some: mayBeBehindPurge ? .unreadable : nil
         }
     }
-
 }

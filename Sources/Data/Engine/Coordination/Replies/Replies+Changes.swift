@@ -9,7 +9,7 @@ internal import MartletRecords
 ///
 /// A write's change waits in `unansweredChanges` and leaves just before its reply, whichever path
 /// that takes. After an error the write may still be stored, so the change leaves without events.
-extension Coordination {
+extension Replies {
     /// `store.apply` while the feed is on.
     @inline(never)
     mutating func applyNotingChange(
@@ -35,8 +35,9 @@ extension Coordination {
     }
 
     /// Tracking begins. A client may yet read what the writes in flight replace.
-    mutating func noteWritesInFlight() {
-        for round in writes.rounds.ids.compactMap({ writes.rounds[$0] })
+    mutating func noteWritesInFlight(_ writes: borrowing WriteRounds) {
+        let rounds = writes.rounds
+        for round in rounds.ids.compactMap({ rounds[$0] })
         where !round.isAnswered && unansweredChanges[round.recipients.origin] == nil {
             unansweredChanges[round.recipients.origin] = KeyChange(key: round.key, events: [])
         }

@@ -2,28 +2,13 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletObjects
+internal import MartletPeerProtocol
 internal import MartletRESP
+internal import MartletRecords
 internal import MartletReplication
 
-/// Commands that were evaluated, and must not be carried out.
-extension Coordination {
-    /// The error for a command that a fallback coordinator knows too little for.
-    ///
-    /// A key without hints is unknown, not absent. Deletions and expiry times must supersede the
-    /// current value, or it would return with the primaries. A blind write needs neither.
-    @inline(__always)
-    static func fallbackError(
-        _ request: Request, _ evaluation: Evaluation, _ handle: CacheHandle,
-        as shown: ObjectSnapshot? = nil, hasPrimary: Bool, _ store: inout ReplicaStore
-    ) -> Reply? {
-        guard store.isFallbackCopy(handle), !hasPrimary else { return nil }
-        var isUnknown = shown?.object.isUnknown ?? store.isUnknown(of: handle)
-        if injected(.standInGuesses) { isUnknown = false }
-        if isUnknown, request.operation.readsReplicas { return CoordinationError.unknownKey }
-        guard case .write(_, .plain(let mutation)) = evaluation else { return nil }
-        return mutation.needsCurrentValue ? CoordinationError.needsPrimary : nil
-    }
-
+/// Checks that answer a command if it must not be carried out.
+extension Replies {
     /// Rejects a write whose forwarder has stopped waiting, or which cannot reach its quorum.
     @inline(__always)
     mutating func rejectWrite(
@@ -75,14 +60,47 @@ extension Coordination {
         let text = reason + ": this node's copy cannot be read"
         rejectForQuorum(request.origin, .error(code, .notDone, text), &context)
     }
-}
 
-extension Mutation {
-    fileprivate var needsCurrentValue: Bool {
-        switch self {
-        case .assign, .increment, .incrementDecimal: false
-        case .setDeadline, .delete, .vacate, .replace: true
-        case .edit(let edits): edits.isRemoval
+    /// Refuses a forwarded command that would wait for a batch while none is written, so that its
+    /// sender tries another replica. A transaction that has begun here can only continue here.
+    @inline(never)
+    mutating func refuseOnFullDisk(_ request: Request, _ context: inout ShardContext) -> Bool {
+        guard request.canRunElsewhere else { return false }
+        refuse(request, CoordinationError.diskFull, .diskFull, &context)
+        return true
+    }
+
+    /// Rejects a write that consumes elements, unless a probe has shown that it can succeed.
+    ///
+    /// - Parameter replicas: nil for a linearizable key.
+    mutating func rejectAfterFailure(
+        _ command: PendingCommand, _ replicas: ReplicaSet?, _ context: inout ShardContext
+    ) -> Bool {
+        guard !failedWrites.isEmpty,
+            let subject = FailedWrites.subject(of: command.request, replicas),
+            !failedWrites.admit(
+                subject, arrivedNs: command.arrivedNs,
+                deadlineNs: context.atLeastATick(command.deadlineNs), nowNs: context.now.monotonicNs
+            )
+        else { return false }
+        rejectForQuorum(command.request.origin, CoordinationError.stillFailing, &context)
+        return true
+    }
+
+    /// Returns false after refusing a `begin` whose transaction holds too much memory.
+    mutating func admitValue(
+        of size: Int, isSpilled: Bool, _ request: Request, _ context: inout ShardContext
+    ) -> Bool {
+        guard size >= BranchBudget.countedSizeMin, let id = request.claim?.id, id.usesIntents else {
+            return true
         }
+        let limit = max(
+            BranchBudget.limit(valueSizeMax: context.settings.valueSizeMax),
+            context.settings.cacheBytesMax)
+        let isAdmitted = context.branchBudget.admit(
+            isSpilled ? min(size, BranchBudget.collectionSizeMax) : size, at: request.key.position,
+            for: id, limit: limit, nowNs: context.now.monotonicNs)
+        if !isAdmitted { respond(to: request.origin, TransactionStep.tooLarge, &context) }
+        return isAdmitted
     }
 }

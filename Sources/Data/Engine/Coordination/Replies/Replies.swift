@@ -3,8 +3,20 @@ internal import MartletEssentials
 internal import MartletPeerProtocol
 internal import MartletRESP
 
-/// Sending replies to clients, forwarding peers and transactions.
-extension Coordination {
+/// Delivers each command's reply to its `Request.Origin`.
+///
+/// A reply to a client or a forwarding peer becomes an effect. The other recipients are within the
+/// shard, and are kept here so that they see a reply at once.
+struct Replies: Sendable {
+    var transactions = Transactions()
+    var failedWrites = FailedWrites()
+    /// Taken at each tick.
+    var evictionReplies: [(number: UInt64, reply: Reply)] = []
+    /// Commands that run again because a flush dropped their writes. Looked up and never iterated.
+    var repeated: Set<Request.Origin> = []
+    /// The changes of writes without a reply. Looked up and never iterated.
+    var unansweredChanges: [Request.Origin: KeyChange] = [:]
+
     mutating func respond(
         to origin: Request.Origin, _ reply: consuming Reply, after hold: Hold = .none,
         _ context: inout ShardContext
@@ -26,9 +38,9 @@ extension Coordination {
             transactions.noteReply(slot, number, reply, after: hold)
         case .eviction(let number): if number > 0 { evictionReplies.append((number, reply)) }
         case .probe(let subject):
+            // After a success, the caller wakes `Line.retry`.
             failedWrites.endProbe(
                 of: subject, hasFailed: reply.isError, nowNs: context.now.monotonicNs)
-            if !reply.isError { wakeRetries(&context) }
         }
     }
 
@@ -54,8 +66,8 @@ extension Coordination {
         respond(to: origin, CoordinationError.abandoned, &context)
     }
 
-    @inline(never)
-    mutating func rejectAsFull(_ request: Request, _ context: inout ShardContext) {
+    mutating func rejectAsFull(_ request: Request, commandCount: Int, _ context: inout ShardContext)
+    {
         context.counters.overloads += 1
         let text = "\(commandCount) requests are under way on this shard"
         respond(to: request.origin, .error("OVERLOADED", .notDone, text), &context)

@@ -12,7 +12,7 @@ extension Coordination {
             fatalError("the command is no transaction")
         }
         let slot = command.request.key.position.slot
-        guard !transactions.isRunning(slot) else { return .wait(.transaction(slot: slot)) }
+        guard !replies.transactions.isRunning(slot) else { return .wait(.transaction(slot: slot)) }
         let database = command.request.key.database
         let isOrdered =
             replicas.canLock
@@ -20,7 +20,7 @@ extension Coordination {
                 || transaction.watches.contains {
                     context.isOrdered(ObjectKey($0.key, in: database))
                 })
-        transactions.start(command, transaction, isOrdered: isOrdered)
+        replies.transactions.start(command, transaction, isOrdered: isOrdered)
         return .done
     }
 
@@ -28,7 +28,8 @@ extension Coordination {
     mutating func advanceTransactions(_ store: inout ReplicaStore, _ context: inout ShardContext)
         -> Bool
     {
-        guard transactions.isDue, let action = transactions.next(nowNs: context.now.monotonicNs)
+        guard replies.transactions.isDue,
+            let action = replies.transactions.next(nowNs: context.now.monotonicNs)
         else { return false }
         switch action {
         case .submit(let part): submit(part, &store, &context)
@@ -37,7 +38,7 @@ extension Coordination {
                 queues.queue(of: ObjectKey(key, in: database)).map { queues[$0].state != .idle }
                     ?? false
             }
-            transactions.noteBusy(slot, busy)
+            replies.transactions.noteBusy(slot, busy)
         case .finish(let ended, let reply):
             let request = ended.command.request
             respond(
@@ -48,7 +49,7 @@ extension Coordination {
             stopCoordinating(where: { $0.slot == request.key.position.slot }, &store, &context)
         case .release(let slot):
             guard let lane = queues.first(in: .transaction(slot: slot)) else { break }
-            transactions.noteReleased(slot, commands: queues[lane].commands.count)
+            replies.transactions.noteReleased(slot, commands: queues[lane].commands.count)
             rejectLateHeads(of: lane, &context)
             advance(lane, Turn(), &store, &context)
         }
