@@ -20,7 +20,7 @@ internal import MartletRecords
 ///     PartitionLogs
 ///     Replies, KeyQueues, StoreWaiters, ReadRounds
 ///
-/// No part runs a command. It returns what is to be done next, or posts a `CoordinationNotice`.
+/// No part advances a lane. It returns what is to be done next, or posts a `CoordinationNotice`.
 /// The extensions of this type drive the queues and the quorum rounds, and connect the parts.
 ///
 /// Methods are `mutating` or inlined, and parts are passed `inout`, even if they are only read,
