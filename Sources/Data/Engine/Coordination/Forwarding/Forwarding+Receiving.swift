@@ -1,0 +1,62 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
+
+/// The receiving side of forwarding.
+extension Forwarding {
+    /// Returns a forwarded command at most once, and not after its sender has stopped waiting.
+    @inline(__always)
+    mutating func receive(
+        _ id: UInt64, _ consistency: PeerConsistency, _ forwarded: [[UInt8]], link: LinkID,
+        _ header: PeerFrameHeader, _ conditions: NodeConditions, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) -> Request? {
+        let (nowNs, origin) = (context.now.monotonicNs, Request.Origin.peer(link, id: id))
+        var isNew =
+            consistency.sequence == 0 || received.insert(consistency.sequence, link, nowNs: nowNs)
+        if injected(.takesTwice) { isNew = true }
+        // A duplicate gets no response: a refusal would be taken for one of the original.
+        guard isNew else { return nil }
+        var isTooOld = nowNs >= consistency.beginByNs
+        if injected(.beginsLate) { isTooOld = false }
+        guard consistency.timeoutMs > 0, !isTooOld else {
+            replies.dropLate(origin, &context)
+            return nil
+        }
+        let (database, arguments) = KeyRequest.split(forwarded: forwarded)
+        switch Invocation.interpret(arguments: arguments) {
+        case .key(let command):
+            var request = Request(
+                origin: origin, key: ObjectKey(command.key, in: database),
+                operation: command.operation,
+                consistency: Consistency(consistency, n: context.routing.replicaCount))
+            request.unwrap(context.now)
+            guard context.confirmation.isFresh, context.accepts(header, about: request.key) else {
+                replies.refuse(request, CoordinationError.topologyChanging, .epoch, &context)
+                return nil
+            }
+            guard !conditions.isLeaving else {
+                replies.refuse(request, CoordinationError.topologyChanging, .leaving, &context)
+                return nil
+            }
+            if context.isSpaceExhausted, request.operation.kind != .read,
+                replies.refuseOnFullDisk(request, &context)
+            {
+                return nil
+            }
+            request.beginByNs = consistency.beginByNs
+            if request.beginByNs < .max {
+                latestBeginNs = max(latestBeginNs, request.beginByNs)
+            }
+            return request
+        case .failure(let reply): replies.respond(to: origin, reply, &context)
+        case .plan, .session:
+            replies.respond(
+                to: origin, .error("ERR a command without a key was forwarded"), &context)
+        }
+        return nil
+    }
+}
