@@ -132,7 +132,8 @@ class Soak:
         client = Client(self.system)
 
         def has_length(length: int) -> bool:
-            return bool(client.call(["DCALL", "R", "ALL", "DO", "LLEN", "list"]) == length)
+            """The failed push was coordinated by the same node, so its read includes that copy."""
+            return bool(client.call(["LLEN", "list"]) == length)
 
         for chunk in self.steps("members written", self.members, 1000):
             words = (word for rank in chunk for word in (self.score(rank), self.member(rank)))
