@@ -96,14 +96,15 @@ public enum Invocation: Sendable {
         }
         do {
             switch spec.implementation {
-            case .key(let parser): return .key(try request(spec, arguments, parser))
+            case .key(let parser):
+                return .key(try request(spec, arguments, parser, ofClient: index.hidesInternal))
             case .plan(let parser):
                 try checkKeys(spec, arguments)
                 return .plan(MultiKeyPlan(try parser(arguments)))
             case .keyOrPlan(let keyParser, let planParser):
                 try checkKeys(spec, arguments)
                 if let plan = try planParser(arguments) { return .plan(MultiKeyPlan(plan)) }
-                return .key(try request(spec, arguments, keyParser))
+                return .key(try request(spec, arguments, keyParser, ofClient: index.hidesInternal))
             case .wrapper(let parser): return try parser(arguments)
             case .session, .sessionAlone, .reply:
                 try checkKeys(spec, arguments)
@@ -116,10 +117,12 @@ public enum Invocation: Sendable {
 
     private static func request(
         _ spec: CommandSpec, _ arguments: some RequestArguments,
-        _ parser: CommandImplementation.KeyParser
+        _ parser: CommandImplementation.KeyParser, ofClient: Bool
     ) throws(CommandFailure) -> KeyRequest {
         var all = arguments.arguments(from: 0)
-        let body = try parser(ArgumentList(all))
+        var body = try parser(ArgumentList(all))
+        // A client's large reply is streamed, so no worker has to build all of it.
+        if ofClient, body.elements != nil { body.elementCount = nil }
         guard let keyIndex = spec.keyIndex, keyIndex < all.count else { throw spec.arityFailure }
         guard all[keyIndex].count <= KeyRequest.keySizeMax else { throw .keyTooLarge }
         // Release fe9185f finds the key of a forwarded OBJECT or MEMORY only in upper case.

@@ -222,6 +222,6 @@ public final class ParsedCommand: Sendable, Equatable {
 
     /// Compares all arguments but the key.
     public static func == (left: ParsedCommand, right: ParsedCommand) -> Bool {
-        left.arguments(key: []) == right.arguments(key: [])
+        left === right || left.arguments(key: []) == right.arguments(key: [])
     }
 }

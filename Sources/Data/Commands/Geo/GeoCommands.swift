@@ -144,7 +144,7 @@ enum GeoCommands {
             Outcome(
                 try GeoSearch(arguments, form, in: input.sortedSet()).reply(
                     within: input.makeReplyBudget()))
-        }
+        }.processing { try GeoSearch(arguments, form, in: $0.sortedSet()).candidateCount }
     }
 
     private static func searchOrStore(_ form: GeoSearch.Form) -> CommandImplementation {

@@ -185,6 +185,16 @@ struct GeoSearch {
 
     private var hasDetails: Bool { with.distance || with.hash || with.coordinates }
 
+    /// An estimate of how many members it visits.
+    var candidateCount: Int {
+        guard let set, let center, let shape else { return 0 }
+        let inArea = GeoArea(center: center, shape: shape).scoreRanges.reduce(0) {
+            $0 + set.count(belowScore: $1.upperBound, orEqual: false)
+                - set.count(belowScore: $1.lowerBound, orEqual: false)
+        }
+        return min(inArea, takesAny ? count ?? .max : .max)
+    }
+
     /// The client's reply, or the members and scores to be stored.
     func reply(within budget: consuming ReplyBudget) throws(CommandFailure) -> Reply {
         var matches = findMatches(countMax: takesAny ? count ?? .max : .max)

@@ -126,10 +126,12 @@ enum SetCommands {
 
     private static func containsEach(_ arguments: ArgumentList) -> KeyOperation {
         let members = arguments.arguments(from: 2)
-        return KeyOperation(.read) { input throws(CommandFailure) in
+        let operation = KeyOperation(.read) { input throws(CommandFailure) in
             let set = try input.set() ?? .empty
             return Outcome(.array(members.map { .integer(set.contains($0) ? 1 : 0) }))
         }
+        // A thousand lookups take about a millisecond, and their estimate would cost an allocation.
+        return members.count <= 1024 ? operation : operation.processing { _ in members.count }
     }
 
     private static func members(_: ArgumentList) -> KeyOperation {
@@ -140,7 +142,7 @@ enum SetCommands {
         }.streaming { input in
             guard let set = try input.set() else { return nil }
             return ReplyElements(count: set.count, scan: set.scan) { .set($0.map { .bulk($0) }) }
-        }
+        }.processing { _ in .max }
     }
 
     private static func pop(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {

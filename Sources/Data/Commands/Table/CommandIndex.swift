@@ -18,12 +18,15 @@ struct CommandIndex: Sendable {
 
     /// Commands and subcommands, indexed by `CommandID`.
     private(set) var specs: [CommandSpec] = []
+    /// Whether it is for clients, who cannot name internal commands.
+    let hidesInternal: Bool
     private var slots: [Slot]
     /// The few commands whose names do not fit a `Keyword`.
     private var longNames: [[UInt8]: Slot] = [:]
 
     /// - Parameter hidesInternal: whether internal commands are numbered but cannot be found.
     init(_ commands: [CommandSpec], hidesInternal: Bool = false) {
+        self.hidesInternal = hidesInternal
         // At least four slots per command, so that most names are found with one probe.
         let sizeLog2 = Int.bitWidth - (4 * commands.count).leadingZeroBitCount
         slots = [Slot](repeating: Slot(), count: 1 << sizeLog2)
