@@ -6,6 +6,11 @@ public protocol MultiKeyCommand: Sendable {
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step
 
+    /// An estimate, in constant time per reply, of how many elements `advance` processes before its
+    /// next requests or its reply; 0 by default. If they are many, it may run on any thread. So the
+    /// command must then not block, write blindly or outlive its client.
+    func elementCount(given replies: [Reply]) -> Int
+
     /// Whether the client's later commands must wait for this one; true by default. They could
     /// otherwise overtake a write that follows a read, or start much expensive work at once.
     var runsAlone: Bool { get }
@@ -48,6 +53,7 @@ public protocol MultiKeyCommand: Sendable {
 }
 
 extension MultiKeyCommand {
+    public func elementCount(given _: [Reply]) -> Int { 0 }
     public var runsAlone: Bool { true }
     public var writesBlindly: Bool { false }
     public var outlivesClient: Bool { false }
@@ -186,6 +192,15 @@ public struct MultiKeyPlan: Sendable {
 
     /// Call before the first step, unless the connection is in database 0.
     public mutating func select(_ database: Database) { command.select(database) }
+
+    /// Whether the step that takes these replies should be a `PlanWork`.
+    public func needsWorker(given replies: [Reply]) -> Bool {
+        elementCount(given: replies) > PlanWork.loopElementsMax
+    }
+
+    func elementCount(given replies: [Reply]) -> Int {
+        command.elementCount(given: repeated?.expand(replies) ?? replies)
+    }
 
     /// Takes the replies to the previous step's requests (none at first) and returns the next step.
     /// Must not be called once the plan has finished.

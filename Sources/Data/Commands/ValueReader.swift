@@ -25,6 +25,11 @@ struct ValueReader: Sendable {
         return .each(Array(batch), Operation("martlet.read"))
     }
 
+    /// The bytes of the values in replies to `next`.
+    static func size(of replies: [Reply]) -> Int {
+        replies.reduce(0) { $0 + (ValueTransfer.Snapshot($1)?.bytes.count ?? 0) }
+    }
+
     /// The value in a reply to `next`; nil for an absent key.
     mutating func value(in reply: Reply) throws(CommandFailure) -> Value? {
         let snapshot = ValueTransfer.Snapshot(reply)

@@ -96,6 +96,10 @@ struct IdempotentCall: MultiKeyCommand {
 
     var mayRunInTransaction: Bool { false }
 
+    func elementCount(given replies: [Reply]) -> Int {
+        if case .running = stage { plan.elementCount(given: replies) } else { 0 }
+    }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         switch stage {
         case .new: return ask([Operation("DGET")], next: .asking)

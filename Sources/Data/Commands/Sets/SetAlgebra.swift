@@ -86,7 +86,10 @@ struct SetAlgebra: MultiKeyCommand {
         case store([UInt8])
     }
 
-    private enum Stage: Sendable { case sizing, combining, storing }
+    private enum Stage: Sendable {
+        case sizing, combining
+        case storing(count: Int)
+    }
 
     private static let sizesAtOnceMax = 4096
     /// What a member of the result counts towards the budget in each step that looks through it.
@@ -147,6 +150,11 @@ struct SetAlgebra: MultiKeyCommand {
             .intersection, .count(limit: limit), keys: (2..<end).map { arguments.argument($0) })
     }
 
+    func elementCount(given replies: [Reply]) -> Int {
+        guard case .combining = stage else { return 0 }
+        return replies.reduce(result.count) { $0 + $1.items.count }
+    }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         do {
             return try step(replies)
@@ -167,7 +175,7 @@ struct SetAlgebra: MultiKeyCommand {
             unread = readingOrder[...]
             stage = .combining
         case .combining: try combine(replies)
-        case .storing: return .finished(.integer(Int64(result.count)))
+        case .storing(let count): return .finished(.integer(Int64(count)))
         }
         let requests = try nextRequests()
         reading = requests.map(\.key)
@@ -245,7 +253,9 @@ struct SetAlgebra: MultiKeyCommand {
         case .members: return .finished(.set(result.map { .bulk($0) }))
         case .count(let limit): return .finished(.integer(Int64(min(result.count, limit))))
         case .store(let destination):
-            stage = .storing
+            stage = .storing(count: result.count)
+            // The last step runs on the loop, and so must have nothing to free.
+            defer { (result, seen) = ([], []) }
             return .each([destination], .store(.set(result)))
         }
     }

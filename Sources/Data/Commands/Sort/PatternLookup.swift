@@ -36,6 +36,13 @@ struct PatternLookup: Sendable {
     /// The number of leading `values` that are final.
     var knownCount: Int { awaited.first ?? values.count }
 
+    /// The number of `values` if no key remains to be requested, and otherwise 0.
+    var finalCount: Int {
+        let total = elements.count * patterns.count
+        let isLast = total - values.count < patterns.count || !patterns.contains(where: \.readsKeys)
+        return isLast ? total : 0
+    }
+
     /// Takes the replies to the previous step and returns the next; nil once `values` is complete.
     mutating func advance(_ replies: [Reply]) throws(CommandFailure) -> MultiKeyPlan.Step? {
         let total = elements.count * patterns.count

@@ -3,8 +3,13 @@ internal import MartletRESP
 
 /// `SORT`: reads the source and the weights, sorts, reads the outputs, and replies or stores.
 struct SortPlan: MultiKeyCommand {
-    private enum Stage: Sendable { case new, reading, weighing, sorting, fetching, storing }
+    private enum Stage: Sendable {
+        case new, reading, weighing, sorting, fetching
+        case storing(count: Int)
+    }
 
+    /// What a short element takes in a payload.
+    private static let bytesPerElement = 8
     /// Storing so many short elements takes about the default memory budget.
     private static let storedCountMax = 1 << 20
 
@@ -26,6 +31,15 @@ struct SortPlan: MultiKeyCommand {
 
     /// A pattern finds no value in a key of another type. The other requests accept every type.
     var wrongTypeReply: Reply? { .null }
+
+    /// A batch of lookups is short, but the last one leads on to the whole result.
+    func elementCount(given replies: [Reply]) -> Int {
+        switch stage {
+        case .reading: ValueReader.size(of: replies) / Self.bytesPerElement
+        case .weighing, .sorting, .fetching: lookup.finalCount
+        case .new, .storing: 0
+        }
+    }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         do {
@@ -51,7 +65,7 @@ struct SortPlan: MultiKeyCommand {
             guard sort.advance(by: comparator) else { return .later }
             try fetch(sort.order[options.window(of: elements.count)].map { elements[$0] })
         case .fetching: return try lookup.advance(replies) ?? finish()
-        case .storing: return .finished(.integer(Int64(lookup.values.count)))
+        case .storing(let count): return .finished(.integer(Int64(count)))
         }
         return try step([])
     }
@@ -123,7 +137,9 @@ struct SortPlan: MultiKeyCommand {
         guard let destination = options.destination else {
             return .finished(.array(lookup.values.map { $0.map { .bulk($0) } ?? .null }))
         }
-        stage = .storing
+        stage = .storing(count: lookup.values.count)
+        // The last step runs on the loop, and so must have nothing to free.
+        defer { lookup = PatternLookup([], of: [], sizeMax: 0) }
         return .each([destination], .store(.list(lookup.values.map { $0 ?? [] })))
     }
 }

@@ -45,6 +45,9 @@ struct ScoreCombination: Sendable {
     /// In no meaningful order.
     var members: [ScoredMember] { slots.compactMap { $0 } }
 
+    /// At least the number of `members`.
+    var slotCount: Int { slots.count }
+
     /// Whether no further source can add a member.
     var staysEmpty: Bool { hasSource && kind != .union && slotOfMember.isEmpty }
 

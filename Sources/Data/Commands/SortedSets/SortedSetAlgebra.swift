@@ -77,6 +77,9 @@ struct SortedSetAlgebra: MultiKeyCommand {
         case storing(count: Int)
     }
 
+    /// Decoding and hashing so many bytes costs about as much as one short member.
+    private static let bytesPerMember = 256
+
     private let output: Output
     private let sources: [[UInt8]]
     private let destination: [UInt8]?
@@ -164,6 +167,12 @@ struct SortedSetAlgebra: MultiKeyCommand {
         }
     }
 
+    func elementCount(given replies: [Reply]) -> Int {
+        guard case .reading = stage else { return 0 }
+        return unread.prefix(replies.count).reduce(combination.slotCount) { $0 + $1.size }
+            + ValueReader.size(of: replies) / Self.bytesPerMember
+    }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         do throws(CommandFailure) {
             switch stage {
@@ -217,6 +226,8 @@ struct SortedSetAlgebra: MultiKeyCommand {
         let members = combination.members
         if let destination {
             stage = .storing(count: members.count)
+            // The last step runs on the loop, and so must have nothing to free.
+            combination = ScoreCombination(combination.kind)
             let stored = members.map {
                 ScoredMember(member: $0.member, score: $0.score.asStoredScore)
             }

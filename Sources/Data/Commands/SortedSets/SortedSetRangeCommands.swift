@@ -97,7 +97,7 @@ enum SortedSetRangeCommands {
     ) -> CommandImplementation {
         .key { arguments throws(CommandFailure) in
             let query = try SortedSetQuery(arguments, form: form, isForStore: isForStore)
-            return KeyOperation(.read) { input throws(CommandFailure) in
+            let operation = KeyOperation(.read) { input throws(CommandFailure) in
                 let set = try input.sortedSet() ?? .empty
                 if !isForStore, set.count > 1024 {
                     try input.checkReply(elements: query.ranks(in: set).count)
@@ -106,8 +106,12 @@ enum SortedSetRangeCommands {
                 if isForStore { try input.checkCopy(elements: query.ranks(in: set).count) }
                 let members = query.members(of: set)
                 return Outcome(Reply(members, withScores: query.withScores || isForStore))
-            }.streaming { input in
-                guard !isForStore, let set = try input.sortedSet() else { return nil }
+            }
+            if isForStore {
+                return operation.processing { try query.ranks(in: $0.sortedSet() ?? .empty).count }
+            }
+            return operation.streaming { input in
+                guard let set = try input.sortedSet() else { return nil }
                 return ReplyElements(
                     query.ranks(in: set), isReversed: query.isReversed, size: set.size
                 ) {
@@ -164,6 +168,10 @@ struct SortedSetStore: MultiKeyCommand {
     init(_ query: KeyRequest, at destination: [UInt8]) {
         self.query = query
         self.destination = destination
+    }
+
+    func elementCount(given replies: [Reply]) -> Int {
+        if case .pairs(let items) = replies.first { items.count / 2 } else { 0 }
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {

@@ -285,7 +285,16 @@ public final class ClientSession {
     func advance(
         _ progress: PendingReplies.PlanProgress, _ command: UInt32, _ replies: [Reply]
     ) {
-        switch progress.plan.advance(replies: replies) {
+        guard !progress.plan.needsWorker(given: replies) else {
+            return advanceOnWorker(progress, command, replies)
+        }
+        carryOut(progress.plan.advance(replies: replies), of: progress, command)
+    }
+
+    func carryOut(
+        _ step: MultiKeyPlan.Step, of progress: PendingReplies.PlanProgress, _ command: UInt32
+    ) {
+        switch step {
         case .finished(let reply):
             if let blocked, blocked.progress === progress { return blocked.finishAttempt(reply) }
             complete(command, reply)
@@ -301,10 +310,11 @@ public final class ClientSession {
 
     /// Resumes a plan later.
     func rest(_ progress: PendingReplies.PlanProgress, _ command: UInt32?) {
-        if progress.plan.isTransaction, let call = progress.plan.innerCommand as? TransactionCall,
-            !call.isOptimistic
-        {
-            return submit(call, progress, command)
+        if progress.plan.isTransaction, let call = progress.plan.innerCommand as? TransactionCall {
+            guard call.isOptimistic else { return submit(call, progress, command) }
+            if let work = call.work, let command {
+                return compute(work, for: command) { [self] in advance(progress, command, []) }
+            }
         }
         desk.longCommands.rest(self, progress, command)
     }

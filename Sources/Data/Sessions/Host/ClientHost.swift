@@ -53,6 +53,8 @@ public protocol ClientHost: AnyObject {
 
     // MARK: The process
 
+    /// Runs a long computation on a worker, or at once if no worker accepts it.
+    func compute(_ work: @escaping @Sendable () -> Void)
     /// Runs a permitted command that sessions have no handler for, such as `CONFIG SET`.
     func run(_ command: CommandID, _ arguments: [[UInt8]], for session: ClientSession)
     func report(_ wanted: NodeReport, done: @escaping (Reply) -> Void)

@@ -1,8 +1,10 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletRESP
 
 /// Commands on so many keys that a part of them is begun in each pass of the loop, and those that
-/// work long on what they have read: other clients do not wait for all of one.
+/// work long on what they have read, in slices or on a worker: other clients do not wait for all of
+/// one.
 ///
 /// Confined to its loop.
 final class LongCommands {
@@ -27,12 +29,24 @@ final class LongCommands {
         let command: UInt32?
     }
 
+    /// A step for a worker, and what continues with its result.
+    private struct Computation {
+        let work: PlanWork
+        let isWanted: () -> Bool
+        let resume: () -> Void
+    }
+
     private var waiting: [Waiting] = []
     /// In their order. Only the first goes on: each may take much memory meanwhile.
     private var resting = FIFO<Resting>()
     /// The one that has begun, and whether it needs no other turn.
     private var current: Resting?
     private var isCurrentOver = false
+    /// One runs at a time, which bounds the memory and leaves workers for loads.
+    private var computations = FIFO<Computation>()
+    private var isComputing = false
+    /// How many steps it has given to workers.
+    private(set) var computedCount = 0
 
     func add(_ session: ClientSession, _ progress: PendingReplies.PlanProgress) {
         guard !progress.isWaiting else { return }
@@ -48,6 +62,43 @@ final class LongCommands {
             return isCurrentOver = false
         }
         resting.append(Resting(session: session, progress: progress, command: command))
+    }
+
+    /// Has a worker run `work`, and calls `resume` in a later pass.
+    ///
+    /// - Parameter isWanted: if it returns false, the rest is skipped.
+    func compute(
+        _ work: PlanWork, on desk: ClientDesk, while isWanted: @escaping () -> Bool = { true },
+        resume: @escaping () -> Void
+    ) {
+        computations.append(Computation(work: work, isWanted: isWanted, resume: resume))
+        startWorker(desk)
+    }
+
+    private func startWorker(_ desk: ClientDesk) {
+        while !isComputing, let next = computations.popFirst() {
+            let work = next.work
+            guard next.isWanted() else {
+                desk.host.compute { work.discard() }
+                continue
+            }
+            isComputing = true
+            computedCount += 1
+            let done = desk.resuming { [self, unowned desk] _ in
+                if next.isWanted() {
+                    next.resume()
+                    desk.host.compute { work.releaseStep() }
+                } else {
+                    desk.host.compute { work.discard() }
+                }
+                isComputing = false
+                startWorker(desk)
+            }
+            desk.host.compute {
+                work.run()
+                done(.ok)
+            }
+        }
     }
 
     /// Goes on with each; returns whether there was anything to do. Called once a pass.
@@ -91,6 +142,26 @@ final class LongCommands {
 }
 
 extension ClientSession {
+    /// Lets a worker take the next step of a plan that is no transaction.
+    @inline(never)
+    func advanceOnWorker(
+        _ progress: PendingReplies.PlanProgress, _ command: UInt32, _ replies: [Reply]
+    ) {
+        let plan = exchange(&progress.plan, with: MultiKeyPlan(replying: .null))
+        let work = PlanWork(consume plan, replies: replies)
+        compute(work, for: command) { [self] in
+            let step: MultiKeyPlan.Step
+            (progress.plan, step) = work.result()
+            carryOut(step, of: progress, command)
+        }
+    }
+
+    /// Calls `resume` once `work` has its result, unless the client has gone.
+    func compute(_ work: PlanWork, for command: UInt32, resume: @escaping () -> Void) {
+        desk.longCommands.compute(
+            work, on: desk, while: { [self] in pending.contains(command) }, resume: resume)
+    }
+
     /// Begins as many of the requests of a command's present stage as one pass may, in their order,
     /// and leaves the rest to later passes; returns how many.
     @discardableResult

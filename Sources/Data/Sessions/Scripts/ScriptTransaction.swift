@@ -98,7 +98,7 @@ final class ScriptTransaction {
         execution = current
         let step = abortReply.map { .aborted($0) } ?? current.advance(replies, nowNs: nowNs)
         switch step {
-        case .requests, .later: return step
+        case .requests, .later, .compute: return step
         case .aborted: scripts.abortCount += 1
         case .finished: break
         }

@@ -138,6 +138,7 @@ final class Driver {
         case .later:
             let resume = { self.desk.scheduler.rest { self.run() } }
             if let script = group.first.script { script.whenAwake(resume) } else { resume() }
+        case .compute(let work): desk.longCommands.compute(work, on: desk) { self.run() }
         case .outOfOrder: restart()
         case .separate(_, let reply?) where group.members.count == 1: end(reply)
         case .separate: dissolve()
@@ -183,6 +184,8 @@ final class Driver {
         }
         switch group.first.body.advance(replies) {
         case .later: desk.scheduler.rest { self.runUnprotected([]) }
+        case .compute(let work):
+            desk.longCommands.compute(work, on: desk) { self.runUnprotected([]) }
         case .finished(let reply), .aborted(let reply): finish { _ in reply }
         case .requests(let requests, _):
             let items = requests.map {

@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletRESP
 
@@ -29,6 +30,8 @@ enum TransactionBodyStep: Sendable {
     case requests([KeyRequest], command: String)
     /// Call `advance` again in a later pass, with no replies.
     case later
+    /// The same, but only after a worker has run this.
+    case compute(PlanWork)
     /// Commit, and reply with this.
     case finished(Reply)
     /// Discard all writes, and reply with this.
@@ -44,6 +47,8 @@ struct CommandRun: TransactionBody, Sendable {
 
     private let original: Form
     private var current: Form
+    /// It has the plan while a worker takes a step.
+    private var work: PlanWork?
     private let name: String
     private let database: Database
 
@@ -71,17 +76,30 @@ struct CommandRun: TransactionBody, Sendable {
 
     var isAtLastStep: Bool { name == "mset" || name == "del" || name == "mget" }
 
-    mutating func restart() { current = original }
+    mutating func restart() { (current, work) = (original, nil) }
 
     mutating func advance(_ replies: [Reply]) -> TransactionBodyStep {
+        if let (plan, step) = work.take()?.result() {
+            current = .plan(plan)
+            return bodyStep(step)
+        }
         guard case .plan(var plan) = current else {
             if let reply = replies.first { return .finished(reply) }
             return .requests(request.map { [$0] } ?? [], command: name)
         }
         // Keeps the plan's buffers unique while it runs.
         current = original
+        guard !plan.needsWorker(given: replies) else {
+            let next = PlanWork(plan, replies: replies)
+            work = next
+            return .compute(next)
+        }
         defer { current = .plan(plan) }
-        switch plan.advance(replies: replies) {
+        return bodyStep(plan.advance(replies: replies))
+    }
+
+    private func bodyStep(_ step: consuming MultiKeyPlan.Step) -> TransactionBodyStep {
+        switch consume step {
         case .finished(let reply): return .finished(reply)
         case .later: return .later
         case .requests(var requests):

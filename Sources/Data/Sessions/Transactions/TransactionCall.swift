@@ -6,10 +6,13 @@ internal import MartletRESP
 /// command, or after an `OptimisticRead`.
 ///
 /// At its `.later` the session submits the transaction, and then advances it with the reply.
+/// While it is optimistic, `.later` is that of its body.
 struct TransactionCall: MultiKeyCommand {
     let transaction: @Sendable () -> Transaction
     /// Whether the body is running without locks.
     private(set) var isOptimistic: Bool
+    /// What a worker must run before the next step, after a `.later`.
+    private(set) var work: PlanWork?
     private var startedNs: UInt64?
 
     init(_ transaction: Transaction) {
@@ -25,6 +28,7 @@ struct TransactionCall: MultiKeyCommand {
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
         guard isOptimistic else { return replies.first.map { .finished($0) } ?? .later }
         let transaction = transaction()
+        work = nil
         // In a block, the failure of one read must not pass for that command's own error.
         guard
             !replies.contains(where: {
@@ -33,6 +37,9 @@ struct TransactionCall: MultiKeyCommand {
         else { return takeLocks() }
         switch transaction.body.advance(replies) {
         case .later: return .later
+        case .compute(let next):
+            work = next
+            return .later
         case .finished(let reply), .aborted(let reply): return .finished(reply)
         case .requests(var requests, _):
             let sinceNs = startedNs ?? max(1, transaction.session.desk.loop.now.monotonicNs)

@@ -43,6 +43,8 @@ final class TransactionGroup {
     enum Step {
         case calls([Call])
         case later
+        /// Only for a group of one member, so that no other waits for the worker.
+        case compute(PlanWork)
         case finished
         /// This member cannot go on in a group. Its writes must be discarded if it has a reply.
         case separate(Transaction, Reply?)
@@ -175,6 +177,15 @@ final class TransactionGroup {
         case .later:
             members[index].requestCount = 0
             members[index].cost += Self.sliceCost
+        case .compute(let work):
+            transaction.isLong = true
+            guard members.count == 1, desk.scheduler.admitLong(transaction) else {
+                return .separate(transaction, nil)
+            }
+            members[index].requestCount = 0
+            active.append(index)
+            transaction.script?.chargeMemory()
+            return .compute(work)
         case .requests(let requests, let command):
             invariant(!requests.isEmpty, "a transaction's step has no request")
             members[index].requestCount = requests.count

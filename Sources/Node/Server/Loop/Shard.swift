@@ -172,6 +172,10 @@ final class Shard {
         }
     }
 
+    func compute(_ work: @escaping @Sendable () -> Void) {
+        if !services.workers.submit(work) { work() }
+    }
+
     /// Applies what was enqueued, and then what that enqueues.
     func drainIntake() {
         guard !intake.isEmpty, var group = spareIntake.take() else { return }

@@ -185,6 +185,8 @@ final class SessionHost: ClientHost {
         loop.after(ms: 1) { done(work()) }
     }
 
+    func compute(_ work: @escaping @Sendable () -> Void) { loop.after(ms: 1) { work() } }
+
     func countHeld(_ done: @escaping (KeyCount) -> Void) {
         post { [self] in done(cluster.scans.countLed(by: place.node)) }
     }

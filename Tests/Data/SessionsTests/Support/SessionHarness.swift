@@ -33,6 +33,8 @@ final class SessionHarness: ClientHost {
     private(set) var requests: [Request] = []
     /// What blocked clients have told the data plane.
     private(set) var waitRequests: [WaitRequest] = []
+    /// What workers have been given, and `runWorkers` has not run yet.
+    private var computations: [@Sendable () -> Void] = []
     var isStorageBehind = false
     var storedIntents: [TransactionDecision.Write] = []
     private(set) var events: [ShardEvent] = []
@@ -96,6 +98,12 @@ final class SessionHarness: ClientHost {
         settle()
     }
 
+    /// Runs what workers have been given so far, and then the loop.
+    func runWorkers() {
+        for work in exchange(&computations, with: []) { work() }
+        settle()
+    }
+
     /// Runs passes of the loop until nothing is left to do.
     func settle() {
         var hasWorked = true
@@ -139,6 +147,7 @@ final class SessionHarness: ClientHost {
         done(.null)
     }
 
+    func compute(_ work: @escaping @Sendable () -> Void) { computations.append(work) }
     func countHeld(_ done: @escaping (KeyCount) -> Void) { done(.none) }
     func send(_ message: PeerMessage, to node: NodeNumber) -> Bool { false }
     func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void) { done(HotKeys(adding: []), 1) }
