@@ -14,7 +14,7 @@ from typing import Any
 from . import kvrocks, membership, proc
 from .connection import Command, Connection
 from .datatypes_costs import FILL_CHUNK, cpu_seconds
-from .datatypes_kinds import HASH, SORTED_SET, member
+from .datatypes_kinds import HASH, SET, SORTED_SET, member
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any
@@ -210,6 +210,18 @@ def delays(subject: Subject) -> Iterator[Figure]:
         fill_sorted_sets(connection, ["old"], size)
         delay = longest_delay_ms(subject, system, ["RENAME", "old", "new"], "OK")
         yield Figure(f"delay by RENAME of {size:,} members, ms", delay, 20)
+        for chunk in chunks(size):
+            connection.expect(SET.add("set", chunk), len(chunk))
+        commands: list[Command] = [
+            ["SINTERCARD", 2, "set", "set"],
+            ["SUNIONSTORE", "result", "set", "set"],
+            ["ZUNIONSTORE", "result", 2, "new", "new"],
+            ["ZRANGESTORE", "result", "new", 0, -1],
+            ["SORT", "set", "STORE", "result"],
+        ]
+        for command in commands:
+            delay = longest_delay_ms(subject, system, command, size)
+            yield Figure(f"delay by {command[0]!s} of {size:,} members, ms", delay, 20)
         size = subject.size(200_000)
         fill_stream(connection, "jobs", size, 16)
         connection.expect(["XGROUP", "CREATE", "jobs", "g", 0], "OK")
