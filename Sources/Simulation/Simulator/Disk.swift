@@ -1,5 +1,6 @@
 internal import MartletAntiEntropy
 internal import MartletCausality
+internal import MartletCommands
 internal import MartletConsensus
 internal import MartletEngine
 internal import MartletEssentials
@@ -267,10 +268,17 @@ struct Disk {
     /// Keys whose state the node loses if `earlier` is restored, ascending by position. That
     /// includes what `earlier` has of a partition that was still being streamed: a start drops it.
     func keysLost(to earlier: Disk, of node: NodeNumber) -> [ObjectKey] {
-        keys.filter { key in
+        let changed = keys.filter { key in
             records[key] != earlier.records[key]
                 || earlier.facts.topology?.replicas(of: key).holders.contains(node) == false
         }
+        // An intent is a copy of a write that may be committed already.
+        let kept = earlier.intents
+        let prepared = intents.flatMap { intent in
+            let known = kept.filter { $0.id == intent.id }.flatMap(\.writes).map(\.key)
+            return intent.writes.map(\.key).filter { !known.contains($0) }
+        }
+        return Set(changed + prepared).sorted { $0.position < $1.position }
     }
 
     /// Keys of which this disk keeps hints that `earlier` does not have like that.
