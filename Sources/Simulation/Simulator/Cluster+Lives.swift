@@ -188,7 +188,7 @@ extension Cluster {
         let hintsLost = self[index].disk.hintsThatDiffer(from: earlier)
         self[index].disk = earlier
         self[index].disk.facts.isRestored = true
-        self[index].wasRestored = true
+        self[index].restoredNs = timeNs
         for key in lost { observer?(.damaged(node: index, key, .putBack)) }
         for key in hintsLost { observer?(.damaged(node: index, key, .hintPutBack)) }
     }

@@ -26,8 +26,9 @@ final class Machine {
     var skewMs: Int64 = 0
     /// An error of what it takes for the common clock, which no node detects or corrects.
     var hiddenSkewMs: Int64 = 0
-    /// Whether its disk has ever been replaced by an earlier one.
-    var wasRestored = false
+    /// When its disk was last replaced by an earlier one.
+    var restoredNs: UInt64?
+    var wasRestored: Bool { restoredNs != nil }
     /// Where the common clock stood when its last process ended, while the machine runs on.
     var clockMarkNs: Int64?
     /// Whether its last process has ended without a clean stop.

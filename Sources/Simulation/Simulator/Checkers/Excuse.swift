@@ -25,6 +25,7 @@ enum Excuse: String, CaseIterable {
 
     // Limits of the checkers.
     case copyLost = "a copy lost"
+    case restoredWrite = "write from a restored disk"
     case dotPruned = "dot possibly pruned"
     case tokenTruncated = "context token truncated"
     case ambiguousWrite = "write not identified by its value"
@@ -122,6 +123,8 @@ enum Excuse: String, CaseIterable {
                 Self.limits,
                 "A check that relies on every copy does not apply once a disk has lost one."
             )
+        case .restoredWrite:
+            (Self.limits, "A restored disk can bring back a write that no other replica knows.")
         case .dotPruned:
             (Self.limits, "A pruned context does not show whether a write was superseded or lost.")
         case .tokenTruncated:

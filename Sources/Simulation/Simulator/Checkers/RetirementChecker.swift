@@ -36,21 +36,35 @@ final class RetirementChecker: Checker {
     ) {
         let cluster = scene.cluster
         cases += 1
-        let held = cluster.replicas(of: key).flatMap { cluster.known(key, by: $0)?.events ?? [] }
         let purged = cluster.buried(key: key)
-        guard
-            let unseen = held.map(\.dot).first(where: {
-                context.isRetired($0.actor) && !seen.contains($0) && !purged.contains($0)
-            })
-        else { return }
-        let hasLostCopy =
-            scene.damage.nodeCount(key, durableOnly: true) > 0
-            || cluster.nodes.contains(where: \.wasRestored)
-        if scene.excuses(self, .flushed, if: !scene.flushes.all.isEmpty) { return }
-        if scene.excuses(self, .copyLost, if: hasLostCopy) { return }
-        scene.fail(
-            self,
-            "\(Text.show(key.bytes)): \(cluster[node].name) retires the actor of \(unseen), "
-                + "which it has not seen")
+        for holder in cluster.replicas(of: key) {
+            for event in cluster.known(key, by: holder)?.events ?? []
+            where context.isRetired(event.dot.actor) && !seen.contains(event.dot)
+                && !purged.contains(event.dot)
+            {
+                if let reason = excuse(for: event, of: key, at: cluster[holder], scene) {
+                    scene.excuse(self, reason)
+                    continue
+                }
+                return scene.fail(
+                    self,
+                    "\(Text.show(key.bytes)): \(cluster[node].name) retires the actor of "
+                        + "\(event.dot), which it has not seen")
+            }
+        }
+    }
+
+    /// Why a replica may hold this write although the others lack it.
+    private func excuse(
+        for event: WriteEvent, of key: ObjectKey, at holder: Machine, _ scene: Scene
+    ) -> Excuse? {
+        let madeNs = scene.cluster.ledger.fact(key, event.dot)?.origin.timeNs ?? 0
+        if let flush = scene.flushes.all.last,
+            madeNs <= scene.flushes.lastNs || holder.disk.facts.flushBegun < flush.stamp
+        {
+            return .flushed
+        }
+        if scene.damage.nodeCount(key, sinceNs: madeNs, durableOnly: true) > 0 { return .copyLost }
+        return holder.restoredNs.flatMap { madeNs <= $0 ? .restoredWrite : nil }
     }
 }
