@@ -57,6 +57,13 @@ extension Cluster {
         _ = graves[key, default: Object()].merge(tombstone)
     }
 
+    /// Whether all running shards have finished a change into linearizable mode.
+    var hasLinearizableKeys: Bool {
+        members.flatMap { $0.process?.shards ?? [] }.allSatisfy {
+            $0.topology.linearizable.isUsed && $0.topology.linearizable.change == nil
+        }
+    }
+
     /// Whether some admin has not been told what has become of a change.
     var areAdminsWaiting: Bool { nodes.contains { $0.process?.control.hasProposals ?? false } }
 

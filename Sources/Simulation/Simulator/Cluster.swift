@@ -251,6 +251,17 @@ final class Cluster {
 
     func wait(ms: UInt64) { run(untilNs: timeNs + ms * 1_000_000) }
 
+    /// Waits until the condition holds, and returns whether it has in time.
+    @discardableResult
+    func wait(msMax: UInt64, stepMs: UInt64 = 20, until condition: () -> Bool) -> Bool {
+        let endNs = timeNs + msMax * 1_000_000
+        while !condition() {
+            guard timeNs < endNs, !isBroken else { return false }
+            wait(ms: stepMs)
+        }
+        return true
+    }
+
     private func run(untilNs endNs: UInt64) {
         // A protocol that has broken its promises may do anything.
         while !isBroken {

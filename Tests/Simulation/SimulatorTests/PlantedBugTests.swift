@@ -17,7 +17,7 @@ import Testing
         "reusesDot", "lastWriterWins", "overwritesInsteadOfMerging", "answersBeforeQuorum",
         "countsFallbacksForPw", "tombstoneDropsContext", "putIgnoresContext", "ignoresLogAge",
         "truncatesTooMuch", "confirmsTooMuch", "adoptsVotersLate", "repliesBeforeSync",
-        "lowersQuorumsEarly", "mergeDropsConcurrentAdds", "movesWithoutLog", "restartsCounters",
+        "lowersQuorumsEarly", "mergeDropsConcurrentAdds", "mergesThePast",
         "skipsTransactionOnce", "publishesOwnExpiry", "purgesHeldKeys", "evictsLocally",
     ])
     func `a deliberate bug is found`(name: String) throws {

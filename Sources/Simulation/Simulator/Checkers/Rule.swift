@@ -68,6 +68,5 @@ enum Rule: String, CaseIterable, Sendable {
     case tombstonesGo = "tombstones purged"
     case replicasCompare = "anti-entropy finishes"
     case movesEnd = "moves end"
-    case abortRestores = "abort restores availability"
     case everythingWorksAgain = "available after faults"
 }

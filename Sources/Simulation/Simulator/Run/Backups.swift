@@ -19,7 +19,7 @@ struct Backups {
 
     private let cluster: Cluster
     private var random: SeededRandom
-    private(set) var all: [Backup] = []
+    private var all: [Backup] = []
     /// All restores during the faults happen to one node: what only it and one other node had would
     /// be lost with both.
     private(set) var victim: Int?
@@ -34,7 +34,7 @@ struct Backups {
     }
 
     /// Backs up every member, whether it runs or not. A backup includes what is not synced yet.
-    mutating func take() {
+    private mutating func take() {
         for machine in cluster.members where machine.disk.facts.topology != nil {
             var disk = machine.disk
             _ = disk.sync(.max)
@@ -53,7 +53,7 @@ struct Backups {
         guard cluster[node].isRunning, !cluster[node].isPaused, !isOnlyVoter(node) else {
             return nil
         }
-        // What it decided alone nobody else need have. `RestoreDrill` uses those backups.
+        // What it decided alone nobody else need have. `RollbackTests` has those cases.
         let candidates = all.filter {
             $0.node == node && !$0.isOfLoneNode && $0.atNs > cluster[node].soleVoterNs
         }

@@ -39,7 +39,7 @@ final class FaultMaker {
     /// Faults that wait for the moment at which they matter most.
     private var ambushes: Ambushes
     private var flushes = 0
-    private(set) var backups: Backups
+    private var backups: Backups
 
     init(_ scene: Scene, _ plan: Plan, _ random: inout SeededRandom) {
         self.scene = scene
@@ -95,6 +95,20 @@ final class FaultMaker {
             skew(index, 0)
         }
         scene.lastResumeNs = cluster.timeNs
+    }
+
+    /// Restores a node when its backups are likely to predate purges and moves. It may start well
+    /// before the others, so that nobody can tell it what it has missed.
+    func restoreAfterLull() {
+        guard plan.faults.contains(.diskPutBack), random.oneIn(2) else { return }
+        let node = backups.victim ?? drawNode()
+        guard carryOut(.diskPutBack, node) else { return }
+        note(.diskPutBack, node)
+        guard random.oneIn(2) else { return }
+        for other in cluster.members where other.isRunning && !other.isPaused {
+            cluster.stop(other.index)
+            plan(.start(other.index), upToMs: Self.stallMsMax)
+        }
     }
 
     /// A client was answered.

@@ -67,8 +67,6 @@ enum Mistake: Sendable {
         static let tightQuorums = Needs(rawValue: 8192)
         /// No other replica that has synced what one has shown too early.
         static let oneReplica = Needs(rawValue: 16_384)
-        /// A cluster that grows from a single node.
-        static let oneNode = Needs(rawValue: 1 << 20)
         /// Clients of collections.
         static let collections = Needs(rawValue: 1 << 21)
         /// A small cluster, busy clients on few keys, and hardly any faults but the triggers. Such
@@ -102,8 +100,8 @@ enum Mistake: Sendable {
         static let fastJobs = Needs(rawValue: 1 << 35)
         /// Partitions that move in such a run.
         static let moves = Needs(rawValue: 1 << 36)
-        /// Nothing but a `LogScriptDrill`.
-        static let logScript = Needs(rawValue: 1 << 37)
+        /// A few seconds without new faults, in which tombstones are purged.
+        static let lull = Needs(rawValue: 1 << 37)
         /// Writes that are replicated long before they are synced.
         static let lateSyncs = Needs(rawValue: 1 << 38)
         /// Transactions on strict keys under faults.
@@ -163,7 +161,6 @@ enum Mistake: Sendable {
             .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica, .expiresWithoutLogging,
             .forgetsIntents:
             .logs
-        case .movesWithoutLog, .restartsCounters: [.logs, .logScript]
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
             .cutsDuringCommits:
             [.atomicity, .spareNodes]
@@ -179,12 +176,11 @@ enum Mistake: Sendable {
         case .dropsRefusedHints, .dropsChangedHints, .hintsBeforeStoring, .skipsReadRepair: .noTrees
         case .keepsNothingAtDeadline: [.focus, .noTrees]
         case .handsOverBeforeStoring: [.focus, .noTrees, .spareNodes, .oneReplica, .durability]
-        case .mergesThePast, .treesOutlivePurge, .retiresLiveActors, .watermarkFollowsClock: .purges
+        case .mergesThePast: [.focus, .quickPurges, .lull]
+        case .treesOutlivePurge, .retiresLiveActors, .watermarkFollowsClock: .purges
         case .purgesAtOnce, .purgesByMajority, .purgeReusesActors: [.focus, .purges]
         case .purgesBeforeHints: [.focus, .spareNodes, .quickPurges]
         case .expiresUnseenIncrements: [.purges, .quorums]
-        case .stopsAskingForCuts, .takesUnreadableForKept: [.focus, .purges, .quorums]
-        case .trustsBeingAlone, .trustsOldPlacement: [.purges, .oneNode]
         case .standInGoesOn, .standInReusesActors: [.focus, .fallbacks]
         case .takesTwice: [.focus, .spareNodes]
         case .ignoresPr: [.focus, .spareNodes, .primaryQuorums, .noTrees]
@@ -223,9 +219,7 @@ enum Mistake: Sendable {
             [.corruption]
         case .healsFromOne, .takesCorruptForAbsent: [.corruption, .loss, .cut]
         case .ignoresSeenStamps: [.clockSkew, .clockJump, .crash]
-        case .mergesThePast, .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts:
-            [.diskPutBack]
-        case .takesUnreadableForKept: [.diskPutBack, .corruption]
+        case .mergesThePast: [.diskPutBack]
         case .continuesLife: [.diskPutBack, .isolation]
         case .purgesBeforeHints, .purgesByMajority: [.isolation, .oneWayCut]
         case .purgesAtOnce: [.stragglers]
@@ -272,7 +266,6 @@ extension Cluster.Options {
             n = max(3, n)
         }
         if needs.contains(.oneReplica) { n = 1 }
-        if needs.contains(.oneNode) { (nodes, n) = (1, max(2, n)) }
         comparesTrees = !needs.contains(.noTrees)
         if needs.contains(.durability) { acknowledgesDurable = true }
         if needs.contains(.lateSyncs) { acknowledgesDurable = false }

@@ -71,9 +71,6 @@ extension Plan {
             drawFailures(mistake, &random)
         }
         options.provide(needs)
-        if needs.contains(.logScript) {
-            (hasLogScript, healthySteps, steps, workloads) = (true, 0, 0, nil)
-        }
         options.consistency = options.consistency.among(options.n)
         keyspaces = KeyspacePlan(seed: options.seed, replicas: min(options.n, options.nodes))
     }
@@ -95,7 +92,7 @@ extension Plan {
 
     private mutating func drawFailures(_ mistake: Mistake, _ random: inout SeededRandom) {
         if mistake.needs.contains(.logs) {
-            (hasLogScript, hidesSkew) = (options.seed.isMultiple(of: 10), true)
+            hidesSkew = true
             workloads?.modes = [.linearizable]
             if random.oneIn(6) { return drawHealthyLogs(&random) }
         }

@@ -53,8 +53,6 @@ struct Plan {
     var hidesSkew = false
     /// Whether the sessions' workloads are the only clients.
     var hasOnlySessions = false
-    /// Whether a `LogScriptDrill` follows the run.
-    var hasLogScript = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
@@ -150,6 +148,7 @@ struct Plan {
         // An injected bug shows sooner in a run that has only what its kind and its needs ask for.
         if case .none = mistake { drawMix(seed) }
         if mistake.needs.contains(.focus) { focus(on: mistake.triggers, &random) }
+        if mistake.needs.contains(.lull) { lulls = [steps / 2] }
         if mistake.needs.contains(.quickPurges) { options.purgeRestMs = 100 }
         if mistake.needs.contains(.longRun) { (steps, stepMsMax, faultOneIn) = (800, 20, 60) }
         if mistake.needs.contains(.pauses) {

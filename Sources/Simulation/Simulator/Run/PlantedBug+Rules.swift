@@ -58,8 +58,8 @@ extension PlantedBug {
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters:
             [.transactionsAtomic, .strictlySerializable, .locksInTime]
         case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
-            .trustsOwnStore, .acknowledgesUnsynced, .movesWithoutLog, .countsRestoredReplica,
-            .expiresWithoutLogging, .forgetsIntents, .restartsCounters:
+            .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica,
+            .expiresWithoutLogging, .forgetsIntents:
             [.strictlySerializable]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks: [.strictlySerializable]
@@ -84,9 +84,6 @@ extension PlantedBug {
             [.treesMatchData, .equalRoots]
         case .mergesThePast, .purgesBeforeHints, .purgesByMajority, .purgesWhileSeeding:
             [.purgedStaysGone]
-        case .stopsAskingForCuts, .takesUnreadableForKept: [.purgedStaysGone]
-        case .trustsBeingAlone: [.nothingLost]
-        case .trustsOldPlacement: [.monotonicReads, .purgedStaysGone]
         case .watermarkFollowsClock: [.watermarksCover, .purgedStaysGone]
         case .expiresUnseenIncrements: [.oldDeadlinesEnd]
         // The pages no longer match their outline.

@@ -24,7 +24,15 @@ public struct PlantedBug: Sendable {
         public var finding: Finding
     }
 
-    public static let all = InjectedBug.allCases.map { bug in
+    /// These take a sequence of faults that no run draws. `RollbackTests` and `LogFailoverTests`
+    /// inject them.
+    private static let foundByUnitTests: [InjectedBug] = [
+        .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
+        .movesWithoutLog, .restartsCounters,
+    ]
+
+    public static let all = InjectedBug.allCases.filter { !foundByUnitTests.contains($0) }.map {
+        bug in
         raftDescription(of: bug).map { PlantedBug(inRaft: bug, $0) } ?? PlantedBug(bug)
     }
 
@@ -99,8 +107,8 @@ public struct PlantedBug: Sendable {
         case .standInGoesOn, .standInReusesActors, .expiresUnseenIncrements, .takesTwice,
             .takesCorruptForAbsent, .continuesLife, .ignoresPr, .deadlineAsksNobody,
             .handsOverBeforeStoring, .keepsNothingAtDeadline, .ignoresSeenStamps, .healsFromOne,
-            .takesCutForForgotten, .finerTreesMissStores, .trustsTreesOfDamage, .stopsAskingForCuts,
-            .takesUnreadableForKept, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
+            .takesCutForForgotten, .finerTreesMissStores, .trustsTreesOfDamage,
+            .mergesThePast, .purgesAtOnce, .purgesBeforeHints, .purgesByMajority,
             .purgeReusesActors:
             [.data]
         case .mergeDropsConcurrentAdds, .removalBeatsUnseenAdd, .purgesLiveCollections,
@@ -110,7 +118,7 @@ public struct PlantedBug: Sendable {
             .keepsWhatIsGiven, .retiresLiveActors, .skipsDrain, .verifiesWithOne,
             .movesNoTombstones, .countsOverUnion, .fencesByNode, .splitStrandsHints,
             .splitMixesTrees, .purgesWhileSeeding, .seedsWithoutTree, .shedsNothing,
-            .sharesMissStores, .lowersQuorumsEarly, .trustsBeingAlone, .trustsOldPlacement:
+            .sharesMissStores, .lowersQuorumsEarly:
             [.moves]
         default: [.data, .pipelines, .flushes]
         }
@@ -209,10 +217,6 @@ public struct PlantedBug: Sendable {
         case .wantsNothingNew: ("replicas are sent what they have, not what they missed", 300)
         case .trustsGuesses: ("a guess at who has missed something stands for ever", 1000)
         case .treesTellExpiry: ("trees tell that a payload was dropped at its deadline", 300)
-        case .trustsBeingAlone: ("a restored single node takes itself for the cluster", 500)
-        case .trustsOldPlacement: ("a restored node doubts only what it used to share", 2000)
-        case .stopsAskingForCuts: ("replicas are asked for their watermarks for 1 s only", 2000)
-        case .takesUnreadableForKept: ("an unreadable key counts as not purged", 2000)
         case .mergesThePast: ("a disk that was put back brings what was purged", 5000)
         case .purgesAtOnce: ("tombstones go while requests are under way", 5000)
         case .purgesBeforeHints: ("tombstones go while older hints are kept", 5000)
@@ -271,11 +275,9 @@ public struct PlantedBug: Sendable {
         case .adoptsOwnLog: ("a new leader drops committed entries", 3000)
         case .trustsOwnStore: ("a new leader misses applied entries", 3000)
         case .acknowledgesUnsynced: ("an entry is lost with the power", 3000)
-        case .movesWithoutLog: ("a committed entry stays with a leaver", 3000)
         case .countsRestoredReplica: ("a restored replica forgets a promise", 3000)
         case .expiresWithoutLogging: ("an expired lock revives", 3000)
         case .forgetsIntents: ("a failover unlocks a prepared key", 3000)
-        case .restartsCounters: ("a fencing token goes back", 3000)
         case .sharesExclusiveLocks: ("two coordinators hold a key's lock at once", 30)
         case .locksOneArbiter: ("coordinators lock different arbiters during a move", 5000)
         case .locksBesideOverwrites: ("a lock is granted beside a SET in flight", 3000)

@@ -45,6 +45,7 @@ final class Reshaping {
     private let lowersToOne: Bool
     /// The node that has asked to be let in.
     private var newcomer: Int?
+    private var joinRequests = 0
     /// Members that are to go.
     private var leavers: [Int] = []
     /// A member that never comes back, with all that it had: the cluster is to forget it.
@@ -115,9 +116,10 @@ final class Reshaping {
             }
             propose(.replicate(n: n), for: .replicate)
         case .pause: if steer(.pause) { made.add(Wish.pause.rawValue) }
-        // Not with nodes that join: what they have asked twice might let them in again.
-        case .abort where newest.map { !$0.members.contains(where: $0.isJoining) } ?? false:
-            guard newest?.plan?.formerN != 1 || scene.losses.allowSingleCopies() else { return }
+        case .abort:
+            guard let newest, !newest.members.contains(where: newest.isJoining) || mayUndoJoins()
+            else { return }
+            guard newest.plan?.formerN != 1 || scene.losses.allowSingleCopies() else { return }
             if steer(.abort) { made.add(Wish.abort.rawValue) }
         default: break
         }
@@ -158,6 +160,15 @@ final class Reshaping {
         if state == .staged, cluster.options.control.settleNs == nil { _ = steer(.commit) }
     }
 
+    /// A join request that is still in flight would admit its node again, under a new number. The
+    /// simulator cannot follow that.
+    private func mayUndoJoins() -> Bool {
+        newcomer == nil && lost == nil
+            && joinRequests == cluster.nodes.count - cluster.options.nodes
+            && cluster.slowestMessageNs < Self.askAgainMs * 1_000_000 / 4
+            && (cluster.options.nodes > 1 || scene.losses.allowSingleCopies())
+    }
+
     /// Whether no write is acknowledged that only one member has.
     private var mayLose: Bool {
         let options = cluster.options
@@ -168,6 +179,7 @@ final class Reshaping {
     private func askAgain() {
         askAgainNs = cluster.timeNs + Self.askAgainMs * 1_000_000
         if let newcomer, let member = drawRunning() {
+            joinRequests += 1
             cluster.governance.join(newcomer, at: member)
         }
         if let lost, let admin = drawRunning() {
@@ -190,12 +202,12 @@ final class Reshaping {
         guard let topology = newest else { return }
         cluster.follow(topology)
         scene.losses.isMemberLost = isKnown(lost)
-        for leaver in leavers
-        where !cluster[leaver].isRetired
-            && topology.member(id: cluster[leaver].description.id) == nil
+        for node in cluster.members
+        where (leavers.contains(node.index) || node.index > cluster.options.nodes)
+            && node.disk.facts.topology != nil && topology.member(id: node.description.id) == nil
         {
-            cluster.crash(leaver, losesPower: false)
-            cluster[leaver].isRetired = true
+            cluster.crash(node.index, losesPower: false)
+            node.isRetired = true
         }
     }
 

@@ -37,7 +37,6 @@ final class Simulation {
     /// Faults aimed at the log in runs about data.
     private let aimed: Storm?
     private(set) var requests = Tally()
-    private var drilled = Tally()
     /// The kinds of faults and actions that happened before the faults were ended.
     private var happened: Set<String> = []
     private var faultsNs: Range<UInt64> = 0..<0
@@ -59,7 +58,6 @@ final class Simulation {
     private static let listeningMs: UInt64 = 2100
     private static let lullMs = 3000
     private static let lullSteps = 50
-    private static let abortDrillOneIn = 4
 
     init(seed: UInt64, _ mistake: Mistake = .none) throws {
         var random = SeededRandom(seed: seed)
@@ -132,11 +130,8 @@ final class Simulation {
         heal()
         if !isBroken { observe(.healed) }
         if !isBroken { checkWorkloads() }
-        let hasPurged = !isBroken && !plan.hasOnlySessions && purges() && compares()
-        if !isBroken, hasPurged, !plan.hasSecondPart, !faults.backups.all.isEmpty { drill() }
-        if !isBroken, hasPurged, !plan.hasSecondPart, plan.movesPartitions { drillAbort() }
+        if !isBroken, !plan.hasOnlySessions, purges() { _ = compares() }
         if !isBroken, plan.hasSecondPart { goOn() }
-        if !isBroken, plan.hasLogScript { runLogScript() }
         takeDriverViolations()
     }
 
@@ -203,6 +198,7 @@ final class Simulation {
         for _ in 0..<Self.lullSteps where !isBroken {
             step(makesFaults: false, msMax: 2 * ms / Self.lullSteps)
         }
+        if !isBroken { faults.restoreAfterLull() }
     }
 
     private func run(_ storm: Storm) {
@@ -218,38 +214,6 @@ final class Simulation {
         if !isBroken { upgrades?.finish() }
         if !isBroken { observe(.changed) }
         takeDriverViolations()
-    }
-
-    /// The checkers know nothing of the drill's clients, and it has a check of its own.
-    private func drill() {
-        let drill = RestoreDrill(scene, faults.backups, seed: random.next()) { [unowned self] in
-            purges()
-        }
-        cluster.observer = nil
-        drill.run()
-        drilled = drill.made
-    }
-
-    /// Nothing follows it, so its draws change no other part of a run.
-    private func drillAbort() {
-        guard random.oneIn(Self.abortDrillOneIn) else { return }
-        let drill = AbortDrill(scene, seed: random.next())
-        cluster.observer = nil
-        drill.run()
-        drilled.add(drill.made)
-    }
-
-    /// It has its own cluster, whose trace replaces the run's if it finds something.
-    private func runLogScript() {
-        guard let script = try? LogScriptDrill(seed: plan.options.seed) else {
-            return scene.fail(.wellFormedProtocol, "the cluster for log scripts cannot be made")
-        }
-        let other = script.scene
-        other.cluster.trace.topics = cluster.trace.topics
-        other.cluster.trace.eventsMax = cluster.trace.eventsMax
-        script.run()
-        for finding in other.findings { scene.add(finding) }
-        if !other.findings.isEmpty { cluster.trace = other.cluster.trace }
     }
 
     /// Counts what took effect, not what was requested: a change counts once a node has adopted it.
@@ -623,7 +587,6 @@ final class Simulation {
         if let secondPart { exercise.faults.add(secondPart.made) }
         if let reshaping { exercise.faults.add(reshaping.made) }
         if let upgrades { exercise.faults.add(upgrades.made) }
-        exercise.faults.add(drilled)
         exercise.requests = requests
         if let pipelines { exercise.requests.add(pipelines.requests) }
         if let collections { exercise.requests.add(collections.requests) }

@@ -226,11 +226,6 @@ final class SessionWorkloads {
     }
 
     private func wait(stepMs: UInt64 = 50, until condition: () -> Bool) -> Bool {
-        let endNs = cluster.timeNs + Self.waitMsMax * 1_000_000
-        while !condition() {
-            guard cluster.timeNs < endNs, !cluster.isBroken else { return false }
-            cluster.wait(ms: stepMs)
-        }
-        return true
+        cluster.wait(msMax: Self.waitMsMax, stepMs: stepMs, until: condition)
     }
 }

@@ -1,0 +1,101 @@
+import MartletControlPlane
+import MartletEssentials
+import MartletInjection
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSimulator
+
+/// Long sequences of faults on one linearizable key. A test that also runs with an injected bug
+/// must then see the damage.
+@Suite struct LogFailoverTests {
+    private let key = ObjectKey(Array("k".utf8))
+
+    private func makeCluster(nodes: Int) throws -> Cluster {
+        var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
+        (options.nodes, options.featureLevel, options.confirmsEpoch) = (nodes, .highest, true)
+        (options.purgeRestMs, options.control.settleNs) = (300, 0)
+        options.weather = Weather(messageMs: 3, passMs: 1, loadMs: 0, syncMs: 3, keepsOrder: true)
+        let cluster = try Cluster(options)
+        cluster.wait(ms: 3000)
+        // An empty cluster would change its placement at once.
+        for node in 1...nodes { cluster.submit("SET filler\(node) 1", at: node) }
+        cluster.governance.propose(
+            .setKeyspace(prefix: key.bytes, Quorums(), mode: .mode(.linearizable)), at: 1)
+        try #require(cluster.wait(msMax: 60_000) { cluster.hasLinearizableKeys })
+        return cluster
+    }
+
+    /// Repeats a command until it succeeds, and returns in the millisecond of the reply.
+    @discardableResult
+    private func call(_ command: String, at node: Int, _ cluster: Cluster) throws -> Reply {
+        var number = cluster.submit(command, at: node)
+        for _ in 0..<50 {
+            cluster.wait(msMax: 30_000, stepMs: 1) { cluster.clients[number].reply != nil }
+            guard cluster.clients[number].reply?.isError == true else { break }
+            cluster.wait(ms: 200)
+            number = cluster.submit(command, at: node)
+        }
+        let reply = try #require(cluster.clients[number].reply)
+        try #require(!reply.isError)
+        return reply
+    }
+
+    private func acquire(at node: Int, _ cluster: Cluster) throws -> Int64 {
+        try call("SET k owner NX PX 1000", at: node, cluster)
+        guard case .integer(let token) = try call("FENCE k", at: node, cluster) else { return 0 }
+        return token
+    }
+
+    @Test(arguments: [InjectedBug?.none, .restartsCounters])
+    func `a fencing token rises although neither key nor clocks show the last`(bug: InjectedBug?)
+        throws
+    {
+        try injecting(bug) {
+            let cluster = try makeCluster(nodes: 4)
+            let replicas = cluster.replicas(of: key)
+            let first = try acquire(at: replicas[0], cluster)
+            cluster.wait(ms: 1500)
+            try call("GET k", at: replicas[0], cluster)
+            let isPurged = cluster.wait(msMax: 20_000) {
+                cluster.members.allSatisfy { $0.disk.records[key] == nil }
+            }
+            try #require(isPurged)
+            cluster.crash(replicas[0], losesPower: false)
+            for node in cluster.members { node.hiddenSkewMs = -40_000 }
+            let second = try acquire(at: replicas[1], cluster)
+            #expect((second > first) == (bug == .none))
+        }
+    }
+
+    /// The write is committed by the leader and the leaver alone, and applied by neither.
+    @Test(arguments: [InjectedBug?.none, .movesWithoutLog])
+    func `a move waits until the new replicas have an unapplied write`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let cluster = try makeCluster(nodes: 4)
+            let replicas = cluster.replicas(of: key)
+            let (leader, absent) = (replicas[0], replicas[1])
+            try call("SET k 1", at: leader, cluster)
+            cluster.wait(ms: 1000)
+            cluster.network.withoutLogMessages = [absent]
+            try call("SET k 2", at: leader, cluster)
+            cluster.network.withoutLogMessages = [1, 2, 3, 4]
+            cluster.crash(leader, losesPower: true)
+            cluster.start(leader)
+            let id = cluster[replicas[2]].description.id
+            let hasLeft = { cluster[absent].disk.facts.topology?.member(id: id) == nil }
+            for _ in 0..<8 where !hasLeft() {
+                cluster.governance.propose(.leave(id), at: absent)
+                cluster.wait(msMax: 2000, until: hasLeft)
+            }
+            cluster.crash(leader, losesPower: false)
+            cluster.network.withoutLogMessages = []
+            let value = try call("GET k", at: absent, cluster)
+            #expect((value == .bulk("2")) == (bug == .none))
+        }
+    }
+}
