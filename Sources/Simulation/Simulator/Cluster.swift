@@ -114,6 +114,8 @@ final class Cluster {
     private(set) var clockErrors = ClockErrors()
     /// How long a message has taken at most.
     var slowestMessageNs: UInt64 = 0
+    /// When the network has last duplicated a frame.
+    var duplicatedNs: UInt64 = 0
 
     init(_ options: Options = Options()) throws {
         self.options = options

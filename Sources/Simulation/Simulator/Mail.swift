@@ -116,6 +116,7 @@ struct Mail {
         guard cluster.random.happens(oneIn: cluster.weather.duplicateOneIn) else {
             return arrivalNs
         }
+        cluster.duplicatedNs = cluster.timeNs
         planArrival(envelope, notBeforeNs: leastNs)
         return arrivalNs
     }

@@ -21,6 +21,7 @@ enum Excuse: String, CaseIterable {
     case replicationFactorChanged = "replication factor changed"
     case failedWriteDuringMove = "failed write during a move"
     case siblingRevealed = "deletion revealed a sibling"
+    case subscriberUnreachable = "subscriber possibly unreachable"
     case unknownOutcome = "unknown outcome"
 
     // Limits of the checkers.
@@ -43,6 +44,7 @@ enum Excuse: String, CaseIterable {
     case wrongClocks = "no majority of correct clocks"
     case futureTimestamp = "timestamp from the future"
     case nodeStalled = "node or disk stalled"
+    case frameDuplicated = "frame duplicated"
     case cachePinned = "cache entries pinned"
 
     private static let limits = "internals/excuses.md"
@@ -117,6 +119,8 @@ enum Excuse: String, CaseIterable {
                 "A `DEL` that races with both may see and remove only the one that `GET` shows, "
                     + "and the other then appears."
             )
+        case .subscriberUnreachable:
+            ("messaging.md", "A subscriber misses those published at a node that cannot reach")
         case .unknownOutcome: ("commands.md", "may have taken effect, or may still")
         case .copyLost:
             (
@@ -180,6 +184,8 @@ enum Excuse: String, CaseIterable {
             (Self.limits, "A timestamp beyond the drift bound is replaced, so it orders nothing.")
         case .nodeStalled:
             (Self.limits, "Time limits do not apply to a node that is paused or has a slow disk.")
+        case .frameDuplicated:
+            (Self.limits, "The simulated network duplicates frames, which TCP does not.")
         case .cachePinned:
             (Self.limits, "Entries that are in use or not yet written cannot be evicted.")
         }

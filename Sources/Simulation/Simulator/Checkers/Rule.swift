@@ -56,6 +56,8 @@ enum Rule: String, CaseIterable, Sendable {
     case backupsWhole = "backups whole"
     case refusalsHold = "refusals hold"
     case renewedKeysStay = "renewed keys stay"
+    case fieldsExpire = "fields expire in time"
+    case messagesArrive = "messages arrive once and in order"
     case evictedKeysStayAway = "evicted keys stay away"
     case onlyCachesEvict = "only caches evict"
     case sizeBoundsHold = "size bounds hold"

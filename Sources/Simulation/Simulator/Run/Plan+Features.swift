@@ -20,6 +20,7 @@ extension Plan {
         hasCollections = options.builds == nil && random.oneIn(3)
         guard options.featureLevel >= .collections, !random.oneIn(4) else { return }
         addWorkloads(&random)
+        workloads?.features += Feature.extras.filter { _ in random.oneIn(3) }
     }
 
     private mutating func addWorkloads(_ random: inout SeededRandom) {
@@ -57,7 +58,7 @@ extension Plan {
         wishes = Reshaping.Wish.allCases + [.join, .leave]
         stepMsMax = 2 * options.weather.messageMs + 4
         let pool =
-            Feature.allCases.filter { ![.jobs, .leases, .caches].contains($0) } + [
+            Feature.mains.filter { ![.jobs, .leases, .caches].contains($0) } + [
                 .registers, .transfers,
             ]
         let features =

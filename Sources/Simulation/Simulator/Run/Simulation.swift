@@ -164,10 +164,7 @@ final class Simulation {
     private func checkWorkloads() {
         scene.health.sample(cluster, scene.damage, hasFaults: plan.steps > 0)
         checkLockTimeouts()
-        for group in workloads?.groups ?? [] {
-            groupChecker.check(group)
-            for backup in workloads?.backups?.all ?? [] { groupChecker.check(backup, group) }
-        }
+        workloads?.check(with: &groupChecker)
     }
 
     private func step(makesFaults: Bool, msMax: Int) {

@@ -27,6 +27,8 @@ final class Call {
     var ticks: (start: UInt64, end: UInt64) = (0, 0)
     /// Whether all nodes knew from its start to its end that too few had disk space.
     var lackedSpace = false
+    /// Whether a subscriber has received the message that it publishes.
+    var wasDelivered = false
 
     init(_ form: Form, _ commands: [[String]], token: String? = nil, startNs: UInt64) {
         (self.form, self.commands, self.token, self.startNs) = (form, commands, token, startNs)

@@ -18,6 +18,14 @@ enum Feature: String, CaseIterable {
     case jobs
     /// Keyspaces with a size bound, beside keys that must not be evicted.
     case caches
+    /// Hashes of which one field expires, and another loses its TTL.
+    case fieldTTLs = "field TTLs"
+    /// Publishers and subscribers on different nodes.
+    case channels
+
+    /// These take little time and few keys, so the full mix adds them to the workloads it draws.
+    static let extras: [Feature] = [.fieldTTLs, .channels]
+    static let mains = allCases.filter { !extras.contains($0) }
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
     ///
@@ -83,18 +91,19 @@ enum Feature: String, CaseIterable {
             ]
         case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
         // Each of these is a `Routine`.
-        case .leases, .waiters, .jobs, .caches: []
+        case .leases, .waiters, .jobs, .caches, .fieldTTLs, .channels: []
         }
     }
 
     /// Reads everything that a key holds.
     func read(_ key: String) -> [String] {
         switch self {
-        case .strings, .bank, .registers, .transfers, .locks, .jobs: ["GET", key]
+        case .strings, .bank, .registers, .transfers, .locks, .jobs, .channels: ["GET", key]
         case .queues, .leases, .waiters: ["LRANGE", key, "0", "-1"]
         case .sets, .pairs: ["SMEMBERS", key]
         case .caches: ["DUMP", key]
         case .hashes: ["HVALS", key]
+        case .fieldTTLs: ["HKEYS", key]
         case .streams: ["XLEN", key]
         case .sortedSets: ["ZRANGE", key, "0", "-1"]
         }

@@ -20,6 +20,8 @@ struct GroupChecker {
         guard group.feature != .leases else { return checkLease(group) }
         guard group.feature != .jobs else { return checkJobs(group) }
         guard group.feature != .caches else { return checkCache(group) }
+        guard group.feature != .fieldTTLs else { return checkFields(group) }
+        guard group.feature != .channels else { return }
         acknowledged += group.calls.count(where: \.isAcknowledged)
         checkOrder(group)
         checkRefusals(group)
@@ -34,7 +36,7 @@ struct GroupChecker {
     }
 
     /// From when on the group's calls need not be strictly serializable.
-    private func horizon(of group: KeyGroup) -> (ns: UInt64, excuse: Excuse) {
+    func horizon(of group: KeyGroup) -> (ns: UInt64, excuse: Excuse) {
         let flushNs = scene.flushes.all.first { $0.lastNs >= group.createdNs }?.firstNs ?? .max
         let own: (ns: UInt64, excuse: Excuse) =
             switch group.mode {

@@ -10,9 +10,12 @@ protocol Routine: AnyObject {
     func finish(_ random: inout SeededRandom)
     /// Called once the replicas are equal, until it returns true.
     func isServed(_ random: inout SeededRandom) -> Bool
+    /// Called last, for rules that need more than the calls of one group.
+    func check(with checker: inout GroupChecker)
 }
 
 extension Routine {
     func finish(_ random: inout SeededRandom) {}
     func isServed(_ random: inout SeededRandom) -> Bool { true }
+    func check(with checker: inout GroupChecker) {}
 }

@@ -15,6 +15,8 @@ final class SessionClient {
 
     var isReady: Bool { connection.map { !$0.isBroken && $0.openCount == 0 } ?? false }
 
+    var node: Int? { connection?.node }
+
     /// Also in the middle of a call.
     func disconnect() { connection.take()?.close() }
 
@@ -37,10 +39,13 @@ final class SessionClient {
         }
     }
 
-    func subscribe(to channel: String, _ receive: @escaping (String) -> Void) {
+    func subscribe(
+        to channel: String, by command: String = "SUBSCRIBE", confirmed: @escaping () -> Void = {},
+        _ receive: @escaping (String) -> Void
+    ) {
         guard connection?.onMessage == nil else { return }
         connection?.onMessage = { if let payload = $0.strings.last { receive(payload) } }
-        send([["SUBSCRIBE", channel]]) { _ in }
+        send([[command, channel]]) { if !$0.isError { confirmed() } }
     }
 
     func make(_ call: Call, in group: KeyGroup, then next: @escaping () -> Void = {}) {

@@ -22,7 +22,7 @@ struct SessionPlan {
 
     init(_ random: inout SeededRandom) {
         features = Array(
-            Feature.allCases.shuffled(using: &random).prefix(Int.random(in: 2...6, using: &random)))
+            Feature.mains.shuffled(using: &random).prefix(Int.random(in: 2...6, using: &random)))
         modes = [.ordered] + [.available, .linearizable].filter { _ in !random.oneIn(4) }
         clients = Int.random(in: 3...6, using: &random)
     }
@@ -42,7 +42,7 @@ final class SessionWorkloads {
     private let readers: CommitReaders
     private let routines: [(feature: Feature, routine: any Routine)]
     /// Nil in runs that hold calls to time limits, and in half of the others.
-    let backups: ClusterBackups?
+    private let backups: ClusterBackups?
     private(set) var groups: [KeyGroup] = []
     /// Few at a time, so that calls meet.
     private var current: [KeyGroup?] = [nil, nil]
@@ -56,7 +56,8 @@ final class SessionWorkloads {
         let all: [(feature: Feature, routine: any Routine)] = [
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
             (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
-            (.caches, Caches(scene)),
+            (.caches, Caches(scene)), (.fieldTTLs, FieldTTLs(scene)),
+            (.channels, Channels(scene)),
         ]
         let hasBounds = scene.cluster.options.featureLevel >= .sizeBounds
         routines = all.filter {
@@ -223,6 +224,14 @@ final class SessionWorkloads {
                 group.contents.append(reply.strings)
             }
         }
+    }
+
+    func check(with checker: inout GroupChecker) {
+        for group in groups {
+            checker.check(group)
+            for backup in backups?.all ?? [] { checker.check(backup, group) }
+        }
+        for (_, routine) in routines { routine.check(with: &checker) }
     }
 
     private func wait(stepMs: UInt64 = 50, until condition: () -> Bool) -> Bool {

@@ -1,0 +1,138 @@
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRESP
+
+/// Clients publish on one channel, also from transactions and in pipelines. Others subscribe to it
+/// or to a pattern, on any node.
+///
+/// A message arrives at most once, and never if it was not done. In a healthy cluster it reaches
+/// every subscriber, after those that were answered or pipelined before it.
+final class Channels: Routine {
+    private final class Subscription {
+        var received: [String] = []
+        var confirmedNs = UInt64.max
+        /// When its connection was last seen open.
+        var openNs: UInt64 = 0
+    }
+
+    private struct Message {
+        let call: Call
+        /// The number of the first message of its pipeline.
+        let batch: Int
+        /// Those that were confirmed, on nodes that the publisher's could reach.
+        let audience: [Subscription]
+    }
+
+    /// A subscriber's loop may write a message after the publisher has its reply.
+    private static let deliveryNs: UInt64 = 50_000_000
+    private static let groupCallsMax = 20
+
+    private unowned let scene: Scene
+    private var cluster: Cluster { scene.cluster }
+    private let publishers, subscribers: [SessionClient]
+    /// By subscriber.
+    private var current: [Subscription?] = [nil, nil, nil]
+    /// The payload of each is its index.
+    private var messages: [Message] = []
+    private var group: KeyGroup?
+
+    init(_ scene: Scene) {
+        self.scene = scene
+        publishers = (0..<2).map { _ in SessionClient(scene) }
+        subscribers = current.map { _ in SessionClient(scene) }
+    }
+
+    var isBusy: Bool { publishers.contains(where: \.isBusy) }
+
+    func step(
+        nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup
+    ) {
+        for index in subscribers.indices { listen(index, &random) }
+        for publisher in publishers where random.oneIn(3) && publisher.connect(&random) {
+            let group =
+                group.flatMap { $0.calls.count < Self.groupCallsMax ? $0 : nil }
+                ?? addGroup(&random)
+            self.group = group
+            let (batch, audience) = (messages.count, audience(of: publisher))
+            for number in batch..<batch + Int.random(in: 1...3, using: &random) {
+                let form = [Call.Form.plain, .plain, .multi, .script].randomElement(using: &random)
+                let write = form == .plain ? [] : [["SET", group.keys[0], "\(number)"]]
+                let call = Call(
+                    form ?? .plain, write + [["PUBLISH", "news", "\(number)"]], startNs: nowNs)
+                messages.append(Message(call: call, batch: batch, audience: audience))
+            }
+            publisher.pipeline(messages[batch...].map(\.call), in: group)
+        }
+    }
+
+    private func listen(_ index: Int, _ random: inout SeededRandom) {
+        let client = subscribers[index]
+        if random.oneIn(100) { client.disconnect() }
+        if !client.isReady, !client.isBusy { current[index] = nil }
+        guard client.connect(&random) else { return }
+        if let subscription = current[index] { return subscription.openNs = cluster.timeNs }
+        let subscription = Subscription()
+        current[index] = subscription
+        client.subscribe(
+            to: index == 0 ? "n*" : "news", by: index == 0 ? "PSUBSCRIBE" : "SUBSCRIBE",
+            confirmed: { [unowned self] in subscription.confirmedNs = cluster.timeNs },
+            { [unowned self] in receive($0, subscription) })
+    }
+
+    private func audience(of publisher: SessionClient) -> [Subscription] {
+        let hosts = publisher.node.flatMap { cluster[$0].process?.sessions.hosts } ?? []
+        return zip(subscribers, current).compactMap { client, subscription in
+            guard let node = client.node, let subscription, subscription.confirmedNs < .max,
+                node == publisher.node || hosts.allSatisfy({ $0.canReach(cluster[node].number) })
+            else { return nil }
+            return subscription
+        }
+    }
+
+    private func receive(_ payload: String, _ subscription: Subscription) {
+        guard let number = Int(payload), messages.indices.contains(number) else {
+            return scene.fail(.messagesArrive, "nobody has published \(payload)")
+        }
+        let call = messages[number].call
+        call.wasDelivered = true
+        guard subscription.received.contains(payload) else {
+            return subscription.received.append(payload)
+        }
+        guard cluster.duplicatedNs < call.startNs else {
+            return scene.shares.noteExcuse(.frameDuplicated, .messagesArrive, count: 1)
+        }
+        scene.fail(.messagesArrive, "\(call.text) has arrived twice")
+    }
+
+    func check(with checker: inout GroupChecker) {
+        for (number, message) in messages.enumerated() {
+            let call = message.call
+            if call.isNotDone {
+                checker.cases.add(Rule.refusalsHold.rawValue)
+                if call.wasDelivered { scene.fail(.refusalsHold, "\(call.text) has arrived") }
+            }
+            guard call.isAcknowledged, let endNs = call.end?.ns else { continue }
+            let dueNs = endNs + Self.deliveryNs
+            for subscription in message.audience where dueNs < subscription.openNs {
+                let defect = defect(of: number, in: subscription.received)
+                if dueNs < scene.health.healthyUntilNs {
+                    checker.cases.add(Rule.messagesArrive.rawValue)
+                    if let defect { scene.fail(.messagesArrive, "\(call.text) \(defect)") }
+                } else if defect != nil {
+                    checker.excuse(.messagesArrive, .subscriberUnreachable)
+                }
+            }
+        }
+    }
+
+    private func defect(of number: Int, in received: [String]) -> String? {
+        guard let place = received.firstIndex(of: "\(number)") else { return "has not arrived" }
+        let message = messages[number]
+        let overtaker = received[..<place].compactMap { Int($0) }.first {
+            $0 > number
+                && (messages[$0].batch == message.batch
+                    || messages[$0].call.startNs > message.call.end?.ns ?? .max)
+        }
+        return overtaker.map { "has arrived after \(messages[$0].call.text)" }
+    }
+}
