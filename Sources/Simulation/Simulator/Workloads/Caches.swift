@@ -21,14 +21,18 @@ final class Caches: Routine {
     private unowned let scene: Scene
     private var cluster: Cluster { scene.cluster }
     private let writer, editor, subscriber: SessionClient
+    /// The keyspaces and bounds that some running shard still lacks.
+    private var pending: [TopologyChange]
     private var groups: [KeyGroup] = []
     /// Groups whose first key was evicted, and has not been read since.
     private var unread: [KeyGroup] = []
     private var proposedNs: UInt64 = 0
     private var shrinkingSinceNs, countingSinceNs: UInt64?
 
-    init(_ scene: Scene) {
+    init(_ scene: Scene, modes: [ConsistencyMode]) {
         self.scene = scene
+        var random = SeededRandom(seed: scene.cluster.options.seed)
+        pending = modes.flatMap { Self.changes(for: $0, &random) }
         (writer, editor) = (SessionClient(scene), SessionClient(scene))
         subscriber = SessionClient(scene)
     }
@@ -38,7 +42,8 @@ final class Caches: Routine {
         (KeyGroup.prefix(of: mode) + "c", KeyGroup.prefix(of: mode) + "ck")
     }
 
-    static func changes(for mode: ConsistencyMode, _ random: inout SeededRandom) -> [TopologyChange]
+    private static func changes(for mode: ConsistencyMode, _ random: inout SeededRandom)
+        -> [TopologyChange]
     {
         let (cache, kept) = prefixes(of: mode)
         let bound = SizeBound.Update(
@@ -48,6 +53,26 @@ final class Caches: Routine {
             .setKeyspace(prefix: Array($0.utf8), Quorums(), mode: .mode(mode))
         }
         return keyspaces + [.setBound(bound)]
+    }
+
+    /// Creates the caches, after the finalization if the run upgrades. Returns whether they exist.
+    func create(_ random: inout SeededRandom) -> Bool {
+        guard !pending.isEmpty else { return true }
+        let topologies = cluster.members.flatMap { $0.process?.shards ?? [] }.map(\.topology)
+        guard topologies.allSatisfy({ $0.featureLevel >= .sizeBounds }),
+            topologies.allSatisfy({ $0.linearizable.change == nil }),
+            let node = cluster.members.filter(\.isRunning).randomElement(using: &random)
+        else { return false }
+        pending.removeAll { change in
+            topologies.allSatisfy {
+                (try? $0.applying(change, clusterIsEmpty: false))?.epoch == $0.epoch
+            }
+        }
+        if cluster.timeNs >= proposedNs + Self.retryNs, !node.isPaused {
+            proposedNs = cluster.timeNs
+            for change in pending { cluster.governance.propose(change, at: node.index) }
+        }
+        return pending.isEmpty
     }
 
     private var statistics: [BoundStatistics] {
@@ -75,6 +100,7 @@ final class Caches: Routine {
     func step(
         nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup
     ) {
+        guard create(&random) else { return }
         listen(&random)
         let value = String(repeating: "v", count: Int.random(in: 1...40, using: &random))
         if nowNs >= (groups.last?.createdNs ?? 0) + Self.gapNs, groups.count < Self.groupsMax,

@@ -56,13 +56,10 @@ final class SessionWorkloads {
         let all: [(feature: Feature, routine: any Routine)] = [
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
             (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
-            (.caches, Caches(scene)), (.fieldTTLs, FieldTTLs(scene)),
+            (.caches, Caches(scene, modes: plan.modes)), (.fieldTTLs, FieldTTLs(scene)),
             (.channels, Channels(scene)),
         ]
-        let hasBounds = scene.cluster.options.featureLevel >= .sizeBounds
-        routines = all.filter {
-            plan.features.contains($0.feature) && (hasBounds || $0.feature != .caches)
-        }
+        routines = all.filter { plan.features.contains($0.feature) }
     }
 
     /// Creates a keyspace for each mode other than the nodes' own.
@@ -80,16 +77,10 @@ final class SessionWorkloads {
             }
             if !isReady { scene.fail(.everythingWorksAgain, "no keyspace becomes \(mode)") }
         }
-        guard routines.contains(where: { $0.feature == .caches }) else { return }
-        for change in plan.modes.flatMap({ Caches.changes(for: $0, &random) }) {
-            cluster.governance.propose(change, at: 1)
-            let isReady = wait {
-                cluster.members.flatMap { $0.process?.shards ?? [] }.map(\.topology).allSatisfy {
-                    $0.linearizable.change == nil
-                        && (try? $0.applying(change, clusterIsEmpty: false))?.epoch == $0.epoch
-                }
-            }
-            if !isReady { return scene.fail(.everythingWorksAgain, "no cache is created") }
+        guard cluster.options.featureLevel >= .sizeBounds else { return }
+        for case (_, let caches as Caches) in routines
+        where !wait(until: { caches.create(&random) }) {
+            scene.fail(.everythingWorksAgain, "no cache is created")
         }
     }
 
