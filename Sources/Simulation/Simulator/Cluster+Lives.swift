@@ -158,10 +158,42 @@ extension Cluster {
         writeBatches(index)
         _ = self[index].disk.sync(.max)
         self[index].disk.facts.trustHorizonMs = trustHorizonMs(index)
-        // Clients are not drained as in the server, so for their transactions this is a crash.
+        // Without a drain, this is a crash for the clients' transactions.
         self[index].wasUnclean =
             self[index].process?.sessions.hosts.contains { !$0.desk.allSessions.isEmpty } ?? false
         end(index)
+    }
+
+    /// Stops as the server does on SIGTERM: clients' commands finish, and then peers are told to
+    /// stop using the node. Time passes meanwhile.
+    func drainAndStop(_ index: Int) {
+        guard let process = self[index].process else { return }
+        let hosts = process.sessions.hosts
+        var remainders = hosts.map { _ in ClientDesk.DrainRemainder?.none }
+        func drain(until isDone: (ClientDesk.DrainRemainder) -> Bool) -> Bool {
+            wait(msMax: 1000, stepMs: UInt64(ClientDesk.drainTickMs)) {
+                guard self[index].process === process else { return true }
+                for (loop, host) in hosts.enumerated() {
+                    host.post { remainders[loop] = host.desk.drainTicked() }
+                }
+                return remainders.allSatisfy { $0.map(isDone) ?? false }
+            }
+        }
+        for host in hosts { host.post { host.desk.beginDrain() } }
+        _ = drain { $0.busyCount == 0 }
+        guard self[index].process === process else { return }
+        for shard in hosts.indices { post(.leaving, to: index, shard: shard) }
+        for peer in members where mail.areConnected(index, peer.index) {
+            for shard in 0..<shardCount(peer.index) {
+                post(.peerDraining(self[index].number), to: peer.index, shard: shard)
+            }
+        }
+        let isDrained = drain {
+            $0.openCount == 0 && !process.shards.contains(where: \.plane.isCoordinating)
+        }
+        guard self[index].process === process else { return }
+        stop(index)
+        if isDrained { self[index].wasUnclean = false }
     }
 
     /// Replaces the program by a build of this level, and restarts the node if it runs.

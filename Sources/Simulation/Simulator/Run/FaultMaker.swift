@@ -257,6 +257,7 @@ final class FaultMaker {
                 plan(.start(index), upToMs: 300)
             }
             return true
+        case .stop where plan.drains: cluster.drainAndStop(node)
         default: cluster.stop(node)
         }
         plan(.start(node), upToMs: 600)

@@ -21,6 +21,7 @@ extension Plan {
         guard options.featureLevel >= .collections, !random.oneIn(4) else { return }
         addWorkloads(&random)
         workloads?.features += Feature.extras.filter { _ in random.oneIn(3) }
+        drains = !random.oneIn(4)
         // Few of these runs finalize early enough to create a cache.
         if options.builds != nil, workloads?.features.contains(.caches) == false {
             workloads?.features.append(.caches)

@@ -53,6 +53,8 @@ struct Plan {
     var hidesSkew = false
     /// Whether the sessions' workloads are the only clients.
     var hasOnlySessions = false
+    /// Whether the fault `stop` drains the node first, as it does unless `drain-timeout-ms` is 0.
+    var drains = false
     /// What a run about agreement does besides; nil for one about data.
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
