@@ -19,7 +19,8 @@ import Testing
         var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
         (options.nodes, options.featureLevel, options.confirmsEpoch) = (nodes, .highest, true)
         (options.purgeRestMs, options.control.settleNs) = (300, 0)
-        options.weather = Weather(messageMs: 3, passMs: 1, loadMs: 0, syncMs: 3, keepsOrder: true)
+        options.acknowledgesDurable = false
+        options.weather = Weather(messageMs: 3, passMs: 1, loadMs: 0, syncMs: 20, keepsOrder: true)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         // An empty cluster would change its placement at once.
@@ -84,6 +85,8 @@ import Testing
             cluster.network.withoutLogMessages = [absent]
             try call("SET k 2", at: leader, cluster)
             cluster.network.withoutLogMessages = [1, 2, 3, 4]
+            // No unsynced batch then survives the power loss.
+            cluster.weather.syncMs = 0
             cluster.crash(leader, losesPower: true)
             cluster.start(leader)
             let id = cluster[replicas[2]].description.id
