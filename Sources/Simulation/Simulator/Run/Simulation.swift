@@ -116,6 +116,10 @@ final class Simulation {
             cluster.putBack(1, to: cluster[1].disk)
             cluster.start(1)
             cluster.wait(ms: 100)
+            // It refuses commands until it knows the cluster's time, which no checker excuses here.
+            cluster.wait(msMax: UInt64(Self.clocksMs), stepMs: 1) {
+                cluster[1].process?.shards.allSatisfy { $0.plane.clockJudgement == .sound } ?? true
+            }
         }
         for _ in 0..<plan.healthySteps where !isBroken { healthyStep() }
         crashOneAtATime()
