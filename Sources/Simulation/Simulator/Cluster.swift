@@ -114,6 +114,8 @@ final class Cluster {
     private(set) var clockErrors = ClockErrors()
     /// How long a message has taken at most.
     var slowestMessageNs: UInt64 = 0
+    /// When the network has last duplicated a frame.
+    var duplicatedNs: UInt64 = 0
 
     init(_ options: Options = Options()) throws {
         self.options = options
@@ -250,6 +252,17 @@ final class Cluster {
     func settle() { run(untilNs: timeNs) }
 
     func wait(ms: UInt64) { run(untilNs: timeNs + ms * 1_000_000) }
+
+    /// Waits until the condition holds, and returns whether it has in time.
+    @discardableResult
+    func wait(msMax: UInt64, stepMs: UInt64 = 20, until condition: () -> Bool) -> Bool {
+        let endNs = timeNs + msMax * 1_000_000
+        while !condition() {
+            guard timeNs < endNs, !isBroken else { return false }
+            wait(ms: stepMs)
+        }
+        return true
+    }
 
     private func run(untilNs endNs: UInt64) {
         // A protocol that has broken its promises may do anything.

@@ -20,6 +20,12 @@ extension Plan {
         hasCollections = options.builds == nil && random.oneIn(3)
         guard options.featureLevel >= .collections, !random.oneIn(4) else { return }
         addWorkloads(&random)
+        workloads?.features += Feature.extras.filter { _ in random.oneIn(3) }
+        drains = !random.oneIn(4)
+        // Few of these runs finalize early enough to create a cache.
+        if options.builds != nil, workloads?.features.contains(.caches) == false {
+            workloads?.features.append(.caches)
+        }
     }
 
     private mutating func addWorkloads(_ random: inout SeededRandom) {
@@ -57,7 +63,7 @@ extension Plan {
         wishes = Reshaping.Wish.allCases + [.join, .leave]
         stepMsMax = 2 * options.weather.messageMs + 4
         let pool =
-            Feature.allCases.filter { ![.jobs, .leases, .caches].contains($0) } + [
+            Feature.mains.filter { ![.jobs, .leases, .caches].contains($0) } + [
                 .registers, .transfers,
             ]
         let features =
@@ -71,9 +77,6 @@ extension Plan {
             drawFailures(mistake, &random)
         }
         options.provide(needs)
-        if needs.contains(.logScript) {
-            (hasLogScript, healthySteps, steps, workloads) = (true, 0, 0, nil)
-        }
         options.consistency = options.consistency.among(options.n)
         keyspaces = KeyspacePlan(seed: options.seed, replicas: min(options.n, options.nodes))
     }
@@ -95,7 +98,7 @@ extension Plan {
 
     private mutating func drawFailures(_ mistake: Mistake, _ random: inout SeededRandom) {
         if mistake.needs.contains(.logs) {
-            (hasLogScript, hidesSkew) = (options.seed.isMultiple(of: 10), true)
+            hidesSkew = true
             workloads?.modes = [.linearizable]
             if random.oneIn(6) { return drawHealthyLogs(&random) }
         }

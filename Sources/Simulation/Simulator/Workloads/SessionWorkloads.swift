@@ -22,7 +22,7 @@ struct SessionPlan {
 
     init(_ random: inout SeededRandom) {
         features = Array(
-            Feature.allCases.shuffled(using: &random).prefix(Int.random(in: 2...6, using: &random)))
+            Feature.mains.shuffled(using: &random).prefix(Int.random(in: 2...6, using: &random)))
         modes = [.ordered] + [.available, .linearizable].filter { _ in !random.oneIn(4) }
         clients = Int.random(in: 3...6, using: &random)
     }
@@ -42,7 +42,7 @@ final class SessionWorkloads {
     private let readers: CommitReaders
     private let routines: [(feature: Feature, routine: any Routine)]
     /// Nil in runs that hold calls to time limits, and in half of the others.
-    let backups: ClusterBackups?
+    private let backups: ClusterBackups?
     private(set) var groups: [KeyGroup] = []
     /// Few at a time, so that calls meet.
     private var current: [KeyGroup?] = [nil, nil]
@@ -56,12 +56,10 @@ final class SessionWorkloads {
         let all: [(feature: Feature, routine: any Routine)] = [
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
             (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
-            (.caches, Caches(scene)),
+            (.caches, Caches(scene, modes: plan.modes)), (.fieldTTLs, FieldTTLs(scene)),
+            (.channels, Channels(scene)),
         ]
-        let hasBounds = scene.cluster.options.featureLevel >= .sizeBounds
-        routines = all.filter {
-            plan.features.contains($0.feature) && (hasBounds || $0.feature != .caches)
-        }
+        routines = all.filter { plan.features.contains($0.feature) }
     }
 
     /// Creates a keyspace for each mode other than the nodes' own.
@@ -79,16 +77,10 @@ final class SessionWorkloads {
             }
             if !isReady { scene.fail(.everythingWorksAgain, "no keyspace becomes \(mode)") }
         }
-        guard routines.contains(where: { $0.feature == .caches }) else { return }
-        for change in plan.modes.flatMap({ Caches.changes(for: $0, &random) }) {
-            cluster.governance.propose(change, at: 1)
-            let isReady = wait {
-                cluster.members.flatMap { $0.process?.shards ?? [] }.map(\.topology).allSatisfy {
-                    $0.linearizable.change == nil
-                        && (try? $0.applying(change, clusterIsEmpty: false))?.epoch == $0.epoch
-                }
-            }
-            if !isReady { return scene.fail(.everythingWorksAgain, "no cache is created") }
+        guard cluster.options.featureLevel >= .sizeBounds else { return }
+        for case (_, let caches as Caches) in routines
+        where !wait(until: { caches.create(&random) }) {
+            scene.fail(.everythingWorksAgain, "no cache is created")
         }
     }
 
@@ -225,12 +217,15 @@ final class SessionWorkloads {
         }
     }
 
-    private func wait(stepMs: UInt64 = 50, until condition: () -> Bool) -> Bool {
-        let endNs = cluster.timeNs + Self.waitMsMax * 1_000_000
-        while !condition() {
-            guard cluster.timeNs < endNs, !cluster.isBroken else { return false }
-            cluster.wait(ms: stepMs)
+    func check(with checker: inout GroupChecker) {
+        for group in groups {
+            checker.check(group)
+            for backup in backups?.all ?? [] { checker.check(backup, group) }
         }
-        return true
+        for (_, routine) in routines { routine.check(with: &checker) }
+    }
+
+    private func wait(stepMs: UInt64 = 50, until condition: () -> Bool) -> Bool {
+        cluster.wait(msMax: Self.waitMsMax, stepMs: stepMs, until: condition)
     }
 }
