@@ -101,4 +101,15 @@ import Testing
             #expect((value == .bulk("2")) == (bug == .none))
         }
     }
+
+    /// No member confirms a single node's topology, and no command may come to start an election.
+    @Test func `a single node empties its log after a restart, so that purges go on`() throws {
+        let cluster = try makeCluster(nodes: 1)
+        try call("SET k 1", at: 1, cluster)
+        try call("DEL k", at: 1, cluster)
+        cluster.crash(1, losesPower: false)
+        cluster.start(1)
+        let isPurged = cluster.wait(msMax: 20_000) { cluster[1].disk.records[key] == nil }
+        #expect(isPurged)
+    }
 }
