@@ -228,6 +228,8 @@ class Soak:
 
     def run(self, dump_format: str) -> None:
         self.fill()
+        # A replica that has fallen behind and the wiped one would leave no quorum.
+        self.check_replicas()
         with self.load("rebuild of a wiped node", reads=True, writes=True):
             self.wipe()
         self.check_replicas()
