@@ -25,7 +25,7 @@ import Testing
     /// Runs a restore, which stops after that many parts.
     @discardableResult
     private func restore(parts: Int = .max, replaces: Bool = false) -> PiecewiseRestore {
-        var (restore, left) = (PiecewiseRestore(backup: "b", replaces: replaces), parts)
+        var (restore, left) = (PiecewiseRestore(replaces: replaces), parts)
         _ = try? restore.write(object, to: Array("h".utf8), in: .zero, nowMs: 1000) {
             request throws(Stopped) in
             if request.operation.name == "martlet.extend" { left -= 1 }

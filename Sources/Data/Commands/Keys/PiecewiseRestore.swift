@@ -2,24 +2,22 @@ public import MartletObjects
 public import MartletPlacement
 public import MartletRESP
 
-/// Writes the keys of one backup that need several commands, so that none passes for complete.
+/// Writes the keys of a backup that need several commands, so that none passes for complete.
 ///
 /// While a key is written, a set in the system database names it. If the restore is interrupted,
-/// the next one of that backup reports the key, and does not skip it as an existing one. Such a key
-/// is never deleted unasked, since clients may have written to it.
+/// the next one reports the key, and does not skip it as an existing one. Such a key is never
+/// deleted unasked, since clients may have written to it.
 ///
-/// On disk: the set is `martlet.restore:NAME`, and a member is a database's number and a key.
+/// On disk: the set is `martlet.restore`, and a member is a database's number and a key.
 public struct PiecewiseRestore: Sendable {
     private static let namedMax = 10
+    private static let journal = Array("martlet.restore".utf8)
 
     /// The first keys of which this restore or an earlier one has written only some parts.
     public private(set) var partial: [(key: [UInt8], database: Database)] = []
-    private let journal: [UInt8]
     private let replaces: Bool
 
-    public init(backup name: String, replaces: Bool) {
-        (journal, self.replaces) = (Array("martlet.restore:\(name)".utf8), replaces)
-    }
+    public init(replaces: Bool) { self.replaces = replaces }
 
     /// Returns whether it has written the whole key. It stops early if the object becomes corrupt.
     ///
@@ -58,7 +56,7 @@ public struct PiecewiseRestore: Sendable {
 
     private func entry(_ command: String, _ key: [UInt8], _ database: Database) -> KeyRequest {
         KeyRequest(
-            key: journal, operation: Operation(command, arguments: [[database.number] + key]),
+            key: Self.journal, operation: Operation(command, arguments: [[database.number] + key]),
             database: .system)
     }
 }

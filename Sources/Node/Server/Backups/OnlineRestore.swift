@@ -48,7 +48,7 @@ final class OnlineRestore {
         let cache = try ChunkCache(
             in: configuration.dataDirectory + "/backup-chunks",
             freeBytesMin: configuration.diskFloorBytes)
-        var pieces = PiecewiseRestore(backup: choice.name, replaces: selection.replaces)
+        var pieces = PiecewiseRestore(replaces: selection.replaces)
         var failure: StorageError?
         do throws(StorageError) { try copy(choice, cache, &pieces) } catch { failure = error }
         try cache.clear()
@@ -59,8 +59,8 @@ final class OnlineRestore {
         if !pieces.partial.isEmpty {
             let keys = pieces.partial.map { "\(Self.title(of: $0.key)) in database \($0.database)" }
             reason +=
-                "; written only in part: \(keys.joined(separator: ", "))"
-                + "; delete those keys or add --replace"
+                "; a restore was interrupted while it wrote \(keys.joined(separator: ", "))"
+                + ": check them, and to restore them delete them or add --replace"
         }
         let isCorrupt = failure?.isDamage == true
         throw .refused(
