@@ -73,6 +73,26 @@ import Testing
         }
     }
 
+    @Test(arguments: [Keyspace.Atomicity.available, .strict])
+    func `a transaction notices a write by a replica that has missed its lock`(
+        atomicity: Keyspace.Atomicity
+    ) throws {
+        let test = try SessionCluster()
+        test.setKeyspace("k", atomicity)
+        try test.ask("MSET ka old kb old")
+        test.cluster.pause(3)
+        // From now on, node 1 locks without node 3.
+        try test.ask("INCR kc")
+        let reader = try test.send("[GET ka, SLEEP 2000, GET kb]")
+        test.cluster.wait(ms: 300)
+        test.cluster.resume(3)
+        test.cluster.wait(ms: 500)
+        #expect(try test.replies(test.send("SET ka new; SET kb new", at: 3)) == [.ok, .ok])
+        try #require(reader.openCount == 1)
+        let values = try test.replies(reader)[0].strings
+        #expect(values.first == "new" && values.last == "new")
+    }
+
     @Test(arguments: [
         "MULTI; SET a v PX 1000; SET z v PX 1000; EXEC", "[SET a v PX 1000, SET z v PX 1000]",
     ])

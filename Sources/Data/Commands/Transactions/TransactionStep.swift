@@ -59,6 +59,9 @@ public final class TransactionStep: Sendable, Equatable {
     /// Whether a `run` may add data below the disk floor, and reports to `SpaceBalance`. Earlier
     /// releases ignore it.
     public let usesReserve: Bool
+    /// Whether a `release` replies `lost` if the key has changed under its locks. From feature
+    /// level 4 on.
+    public let validates: Bool
     /// The transaction's clock, for a `run` from feature level 4 on; otherwise 0.
     public let nowMs: UInt64
     public let payloadSize: Int
@@ -75,7 +78,11 @@ public final class TransactionStep: Sendable, Equatable {
             return KeyOperation(engine: .step(step), step.access)
         })
 
-    public init(_ id: TransactionID, _ kind: Kind, usesReserve: Bool = false, nowMs: UInt64 = 0) {
+    public init(
+        _ id: TransactionID, _ kind: Kind, usesReserve: Bool = false, validates: Bool = false,
+        nowMs: UInt64 = 0
+    ) {
+        self.validates = validates
         self.nowMs = nowMs
         self.usesReserve = usesReserve
         self.id = id
@@ -113,7 +120,9 @@ public final class TransactionStep: Sendable, Equatable {
         default: throw .syntax
         }
         let nowMs = reader.isAtEnd ? nil : try? reader.readVarint()
-        self.init(id, kind, usesReserve: number == 2 && flags & 1 != 0, nowMs: nowMs ?? 0)
+        self.init(
+            id, kind, usesReserve: number == 2 && flags & 1 != 0,
+            validates: number == 5 && flags & 2 != 0, nowMs: nowMs ?? 0)
     }
 
     var access: Operation.Kind { if case .begin = kind { .readModifyWrite } else { .blindWrite } }
@@ -129,7 +138,8 @@ public final class TransactionStep: Sendable, Equatable {
         // The latter is forwarded only without its branch, and fails like any other step then.
         case .prepare, .commitTogether: number = 3
         case .commit(let record): (number, rest) = (4, record.map { [$0] } ?? [])
-        case .release(let mayCommit): (number, flags) = (5, mayCommit ? 1 : 0)
+        case .release(let mayCommit):
+            (number, flags) = (5, (mayCommit ? 1 : 0) | (validates ? 2 : 0))
         }
         var head: [UInt8] = []
         head.reserveCapacity(32)

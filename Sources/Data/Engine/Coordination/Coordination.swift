@@ -187,6 +187,10 @@ struct Coordination: Sendable {
     ) {
         if !stalledPeers.isEmpty { stalledPeers.noteResponse(to: message.answeredID, from: node) }
         switch message {
+        case .same(let id) where FlightKind(of: id) == .validation:
+            participant.noteValidation(id, isSame: true, by: node, &replies, &context)
+        case .differs(let id, _) where FlightKind(of: id) == .validation:
+            participant.noteValidation(id, isSame: false, by: node, &replies, &context)
         case .same(let id):
             noteRead(id, .same, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)
@@ -244,6 +248,7 @@ struct Coordination: Sendable {
             else { return }
             advance(lane, Turn(), &store, &context)
         case .intent: participant.noteIntent(id, isStored: false, by: node, &replies, &context)
+        case .validation: participant.noteValidation(id, isSame: nil, by: node, &replies, &context)
         case .handoff, nil: break
         }
     }
@@ -256,7 +261,7 @@ struct Coordination: Sendable {
                 switch FlightKind(of: id) {
                 case .read: reads.rounds.update(id) { $0.readFields() }
                 case .write: writes.rounds.update(id) { $0.readFields() }
-                case .forward, .handoff, .intent, nil: nil
+                case .forward, .handoff, .intent, .validation, nil: nil
                 }
             guard let found else { continue }
             sum &+= found.sum
@@ -283,6 +288,7 @@ struct Coordination: Sendable {
         expireBranches(&store, &context)
         expireLocks(&store, &context)
         participant.expireIntentRounds(&replies, &context)
+        participant.expireValidations(&replies, &context)
         lockService.intents.tick(&context)
         startupLinks.tick(nowNs: context.now.monotonicNs)
         wakeRetries(&context)
@@ -379,6 +385,7 @@ extension Coordination {
                 replies.transactions.isEmpty && pinnedSlots.isEmpty && participant.branches.isEmpty
             ),
             ("prepared writes", participant.intentRounds.count == 0),
+            ("validations", participant.validations.count == 0),
             (
                 "locks",
                 keptLocks.isEmpty

@@ -45,15 +45,15 @@ extension Driver {
         // Each member has used one key, and depends on nothing but that key's write.
         guard group.spansKeys else { return writeSeparately() }
         if injected(.commitsWithoutDecision) { return writeSeparately() }
-        // The keys that were only read must still be locked. No more locks are taken, so they can
-        // go.
-        var (read, prepared) = (unwritten, written.count > 1 ? written : [])
+        // The keys that were only read must still be locked and unchanged. No more locks are taken,
+        // so they can go.
+        let read = unwritten
+        var prepared = written.count > 1 ? written : []
         // A coordinator may not know that other replicas have dropped its locks.
-        if id.usesIntents, hasStrictKey { (read, prepared) = ([], written + read) }
+        if id.usesIntents, hasStrictKey { prepared = written + read }
         for key in read { group.keys.values[key].isHeld = false }
-        desk.batches.send(
-            items(.prepare, on: prepared) + items(.release(mayCommit: false), on: read), for: sender
-        ) { [self] replies in
+        let releases = items(.release(mayCommit: false), on: read, validates: id.usesIntents)
+        desk.batches.send(items(.prepare, on: prepared) + releases, for: sender) { [self] replies in
             if let error = replies.prefix(prepared.count).first(where: \.isError) {
                 return fail(error)
             }

@@ -73,9 +73,11 @@ final class Driver {
         desk.batches.send(items(kind, on: keys), for: sender, done: done)
     }
 
-    func items(_ kind: TransactionStep.Kind, on keys: [Int]) -> [RequestBatches.Item] {
+    func items(_ kind: TransactionStep.Kind, on keys: [Int], validates: Bool = false)
+        -> [RequestBatches.Item]
+    {
         guard !keys.isEmpty else { return [] }
-        let operation = Operation.step(TransactionStep(id, kind))
+        let operation = Operation.step(TransactionStep(id, kind, validates: validates))
         return keys.map { .init(key: group.keys.keys[$0], operation: operation) }
     }
 

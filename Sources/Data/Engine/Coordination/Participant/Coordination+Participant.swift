@@ -72,8 +72,13 @@ extension Coordination {
             if !mayCommit, branch.isPrepared, step.id.usesIntents {
                 participant.withdrawIntent(of: branch, &lockService, &context)
             }
+            // Every replica's own writes wait for the locks of a complete branch.
+            let isValidated = step.validates && !branch.isComplete
+            if isValidated {
+                participant.validate(branch, for: request, &replies, &store, &context)
+            }
             end(branch, mayCommit: mayCommit, &store, &context)
-            respond(to: request.origin, .integer(1), &context)
+            if !isValidated { respond(to: request.origin, .integer(1), &context) }
         case .run, .prepare:
             participant.take(
                 step, request, at: index, commandCount: commandCount, &lockService, &replies,

@@ -28,6 +28,7 @@ struct Participant: Sendable {
 
     var branches = Branches()
     var intentRounds = FlightTable<IntentRound>(.intent)
+    var validations = FlightTable<Validation>(.validation)
 
     /// A `begin` has its locks.
     mutating func beginBranch(

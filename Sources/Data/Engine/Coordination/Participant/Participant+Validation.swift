@@ -1,0 +1,93 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// A `release` step that waits for replicas to compare their copies with what its branch has read.
+struct Validation: InFlight {
+    let origin: Request.Origin
+    let replicas: ReplicaSet
+    let deadlineNs: UInt64
+    /// How many more primaries must agree.
+    var missing: Int
+    var awaited: PlaceSet
+    /// Whether it fails without them: the key is strict, or a copy has differed.
+    var isRequired: Bool
+}
+
+/// Checking that a key which a transaction has only read is unchanged.
+///
+/// A replica that was paused or cut off lacks the lock, and coordinates a plain `SET` without it.
+/// The transaction could then see that client's next write, but not this one. An acknowledged write
+/// is on a replica of every read quorum, so a quorum of equal digests rules that out.
+extension Participant {
+    @inline(never)
+    mutating func validate(
+        _ branch: Branch, for request: Request, _ replies: inout Replies,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (replicas, fingerprint) = (branch.locks.replicas, branch.staged.base.fingerprint)
+        let own = store.peek(branch.key).map { handle in
+            store.withObject(handle) { $0.fingerprint }
+        }
+        guard own ?? fingerprint == fingerprint else {
+            return replies.respond(to: request.origin, TransactionStep.lost, &context)
+        }
+        let bounded = request.consistency.bounded(by: replicas.primaries)
+        let isStrict = context.routing.keyspaces.isStrict(branch.key.bytes)
+        let needed = max(bounded.r, isStrict ? replicas.primaries / 2 + 1 : 0)
+        var awaited = PlaceSet(first: replicas.primaries)
+            .subtracting(context.routing.unreachedPlaces(of: replicas))
+        if let place = replicas.own { _ = awaited.remove(place) }
+        let round = Validation(
+            origin: request.origin, replicas: replicas,
+            deadlineNs: context.now.monotonicNs + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
+            missing: needed - (own == nil ? 0 : 1), awaited: awaited, isRequired: isStrict)
+        guard round.missing > 0, !awaited.isEmpty else { return finish(round, &replies, &context) }
+        let check = PeerMessage.check(
+            id: validations.insert(round), key: PeerKey(branch.key), fingerprint: fingerprint,
+            patienceMs: bounded.timeoutMs)
+        for place in 0..<replicas.primaries where awaited.contains(place) {
+            context.send(check, to: replicas.nodes[place], about: replicas)
+        }
+    }
+
+    /// - Parameter isSame: nil if the replica has failed.
+    @inline(never)
+    mutating func noteValidation(
+        _ id: UInt64, isSame: Bool?, by node: NodeNumber, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) {
+        let isOver = validations.update(id) { round in
+            guard let place = round.replicas.holderPlace(of: node), round.awaited.remove(place)
+            else { return false }
+            if isSame == true { round.missing -= 1 }
+            if isSame == false { round.isRequired = true }
+            return round.missing == 0 || round.awaited.isEmpty
+        }
+        if isOver == true, let round = validations.remove(id) { finish(round, &replies, &context) }
+    }
+
+    mutating func expireValidations(_ replies: inout Replies, _ context: inout ShardContext) {
+        guard validations.count > 0 else { return }
+        for id in validations.ids {
+            guard validations[id]?.deadlineNs ?? .max <= context.now.monotonicNs,
+                let round = validations.remove(id)
+            else { continue }
+            context.counters.lockTimeouts += 1
+            finish(round, &replies, &context)
+        }
+    }
+
+    private mutating func finish(
+        _ round: Validation, _ replies: inout Replies, _ context: inout ShardContext
+    ) {
+        let hasFailed = round.missing > 0 && round.isRequired
+        replies.respond(to: round.origin, hasFailed ? TransactionStep.lost : .integer(1), &context)
+    }
+}
