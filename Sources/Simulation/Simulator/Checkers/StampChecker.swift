@@ -14,10 +14,18 @@ final class StampChecker: Checker {
         var key: ObjectKey
     }
 
-    /// The latest stamp that each node has stored in this life, and the dots of its own that it was
-    /// seen with. Looked up and never iterated.
-    private var latest: [Holding: Timestamp] = [:]
+    private struct Stamps {
+        /// The latest on the disk before the node first stored the key in this run.
+        var inherited = Timestamp.zero
+        /// The latest of its current object.
+        var held = Timestamp.zero
+        /// The latest that it has issued or accepted in this run.
+        var seen = Timestamp.zero
+    }
+
     /// Looked up and never iterated.
+    private var latest: [Holding: Stamps] = [:]
+    /// The node's own dots in its last store. Looked up and never iterated.
     private var known: [Holding: [Dot]] = [:]
     /// By node: the common time of its last store. Looked up and never iterated.
     private var storedMs: [Int: UInt64] = [:]
@@ -27,7 +35,7 @@ final class StampChecker: Checker {
         switch observation {
         case .stored(let node, let key, let object): note(node, key, object, scene)
         // Nothing is left that a later write would have to go before.
-        case .purged(let node, let key, _): latest[Holding(node: node, key: key)] = .zero
+        case .purged(let node, let key, _): latest[Holding(node: node, key: key)] = Stamps()
         case .ended(let node):
             latest = latest.filter { $0.key.node != node }
         default: break
@@ -42,10 +50,8 @@ final class StampChecker: Checker {
         if let lastMs = storedMs.updateValue(nowMs, forKey: node), lastMs > nowMs {
             latest = latest.filter { $0.key.node != node }
         }
-        let before =
-            latest[holding]
-            ?? scene.cluster[node].disk.records[key]
-            .flatMap { try? Object(decoding: $0) }?.latestStamp ?? .zero
+        var stamps = latest[holding] ?? Self.stamps(of: scene.cluster[node].disk.records[key])
+        let before = max(stamps.held, stamps.seen)
         // Stamps that no right clock can have given are settled, and forgotten with that.
         let isSettled = before.wallMs > nowMs + scene.cluster.options.driftMsMax
         let own = object.entries.filter { $0.dot.actor.node == number }
@@ -70,7 +76,14 @@ final class StampChecker: Checker {
         known[holding] = own.map(\.dot).suffix(Self.dotsMax)
         // What the disk had counts for as long as it is there: clocks may have gone back between
         // two lives, and a client's context replaces what its coordinator does not know.
-        let seen = isSettled ? .zero : latest[holding] ?? .zero
-        latest[holding] = max(object.latestStamp, seen)
+        if isSettled { stamps = Stamps() }
+        stamps.held = object.latestStamp
+        if stamps.held > stamps.inherited { stamps.seen = max(stamps.seen, stamps.held) }
+        latest[holding] = stamps
+    }
+
+    private static func stamps(of record: [UInt8]?) -> Stamps {
+        let stamp = record.flatMap { try? Object(decoding: $0) }?.latestStamp ?? .zero
+        return Stamps(inherited: stamp, held: stamp)
     }
 }
