@@ -45,31 +45,39 @@ extension Driver {
         // Each member has used one key, and depends on nothing but that key's write.
         guard group.spansKeys else { return writeSeparately() }
         if injected(.commitsWithoutDecision) { return writeSeparately() }
-        // The keys that were only read must still be locked and unchanged. No more locks are taken,
-        // so they can go.
         let read = unwritten
-        var prepared = written.count > 1 ? written : []
-        // A coordinator may not know that other replicas have dropped its locks.
-        if id.usesIntents, hasStrictKey { prepared = written + read }
+        guard id.usesIntents, hasStrictKey else {
+            // One write is atomic.
+            return prepare(written.count > 1 ? written : [], releasing: read) { [self] replies in
+                if written.count > 1 { notePrepared(replies) } else { writeSeparately() }
+            }
+        }
+        // A coordinator may not know that other replicas have dropped its locks. The release comes
+        // second, since it could overtake their confirmation.
+        prepare(written + read, releasing: []) { [self] replies in
+            prepare([], releasing: read) { [self] _ in
+                if written.isEmpty { writeSeparately() } else { notePrepared(replies) }
+            }
+        }
+    }
+
+    /// - Parameter read: keys that must still be locked and unchanged. No more locks are taken, so
+    ///   they can go.
+    private func prepare(
+        _ prepared: [Int], releasing read: [Int], then next: @escaping ([Reply]) -> Void
+    ) {
+        guard !prepared.isEmpty || !read.isEmpty else { return next([]) }
         for key in read { group.keys.values[key].isHeld = false }
         let releases = items(.release(mayCommit: false), on: read, validates: id.usesIntents)
-        desk.batches.send(items(.prepare, on: prepared) + releases, for: sender) { [self] replies in
+        desk.batches.send(items(.prepare, on: prepared) + releases, for: sender) {
+            [self] replies in
             if let error = replies.prefix(prepared.count).first(where: \.isError) {
                 return fail(error)
             }
-            guard
-                zip(read, replies[prepared.count...]).allSatisfy({
-                    $1 == .integer(1) || group.keys.values[$0].user < 0
-                })
-            else {
-                return fail(TransactionStep.lost)
+            let areValid = zip(read, replies[prepared.count...]).allSatisfy {
+                $1 == .integer(1) || group.keys.values[$0].user < 0
             }
-            // One write is atomic.
-            if prepared.isEmpty || written.isEmpty {
-                writeSeparately()
-            } else {
-                notePrepared(replies)
-            }
+            if areValid { next(replies) } else { fail(TransactionStep.lost) }
         }
     }
 
