@@ -58,8 +58,15 @@ extension ReplicaStore {
         _ handle: CacheHandle, sinceNs: UInt64, _ context: borrowing ShardContext
     ) -> Bool {
         if injected(.readsYoungValues) { return false }
-        if !recentChanges.isOn { recentChanges.start(context) }
         let position = withEntry(handle) { $0.key.position }
-        return recentChanges.contains(position, batch: batch(of: handle), sinceNs: sinceNs)
+        return mayHaveChanged(position, batch: batch(of: handle), sinceNs: sinceNs, context)
+    }
+
+    /// - Parameter batch: of the key's cache entry; .max without one.
+    mutating func mayHaveChanged(
+        _ position: Position, batch: UInt64, sinceNs: UInt64, _ context: borrowing ShardContext
+    ) -> Bool {
+        if !recentChanges.isOn { recentChanges.start(context) }
+        return recentChanges.contains(position, batch: batch, sinceNs: sinceNs)
     }
 }

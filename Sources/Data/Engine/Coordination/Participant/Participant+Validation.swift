@@ -38,6 +38,11 @@ extension Participant {
         guard own ?? fingerprint == fingerprint else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
+        // The entry may have been evicted.
+        let countsOwn =
+            own != nil
+            || !store.mayHaveChanged(
+                branch.key.position, batch: .max, sinceNs: branch.startedNs, context)
         let bounded = request.consistency.bounded(by: replicas.primaries)
         let isStrict = context.routing.keyspaces.isStrict(branch.key.bytes)
         let needed = max(bounded.r, isStrict ? replicas.primaries / 2 + 1 : 0)
@@ -47,7 +52,7 @@ extension Participant {
         let round = Validation(
             origin: request.origin, replicas: replicas,
             deadlineNs: context.now.monotonicNs + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
-            missing: needed - (own == nil ? 0 : 1), awaited: awaited, isRequired: isStrict)
+            missing: needed - (countsOwn ? 1 : 0), awaited: awaited, isRequired: isStrict)
         guard round.missing > 0, !awaited.isEmpty else { return finish(round, &replies, &context) }
         let check = PeerMessage.check(
             id: validations.insert(round), key: PeerKey(branch.key), fingerprint: fingerprint,
