@@ -217,8 +217,10 @@ def delays(subject: Subject) -> Iterator[Figure]:
             ["SUNIONSTORE", "result", "set", "set"],
             ["ZUNIONSTORE", "result", 2, "new", "new"],
             ["ZRANGESTORE", "result", "new", 0, -1],
-            ["SORT", "set", "STORE", "result"],
         ]
+        # Kvrocks sorts at most 512 elements.
+        if not subject.program:
+            commands.append(["SORT", "set", "STORE", "result"])
         for command in commands:
             delay = longest_delay_ms(subject, system, command, size)
             yield Figure(f"delay by {command[0]!s} of {size:,} members, ms", delay, 20)
