@@ -14,8 +14,11 @@ internal import MartletRecords
 final class AcknowledgementChecker: Checker {
     let rule = Rule.acknowledgements
     private(set) var cases = 0
+    /// The context of each key's last purged tombstone. Looked up and never iterated.
+    private var purged: [ObjectKey: CausalContext] = [:]
 
     func observe(_ observation: Observation, in scene: Scene) {
+        if case .purged(_, let key, let tombstone) = observation { purged[key] = tombstone.context }
         guard case .answered(let number, _) = observation,
             let operation = scene.history.operation(number), operation.isAcknowledged,
             let value = operation.value, !operation.isUndone
@@ -33,6 +36,10 @@ final class AcknowledgementChecker: Checker {
         }
         guard scene.flushes.fate(of: operation) == .kept else {
             return scene.excuse(self, .flushed)
+        }
+        // A reply can be so late that all replicas have superseded the write and purged the key.
+        if let context = purged[operation.key], dots.contains(where: { context.contains($0) }) {
+            return
         }
         cases += 1
         // What was begun by one topology may be answered when others are in force.
