@@ -53,7 +53,7 @@ struct Backups {
         guard cluster[node].isRunning, !cluster[node].isPaused, !isOnlyVoter(node) else {
             return nil
         }
-        // What it decided alone nobody else need have. `RollbackTests` has those cases.
+        // Other nodes may lack what it decided alone. `RollbackTests` has those cases.
         let candidates = all.filter {
             $0.node == node && !$0.isOfLoneNode && $0.atNs > cluster[node].soleVoterNs
         }

@@ -98,7 +98,7 @@ final class FaultMaker {
     }
 
     /// Restores a node when its backups are likely to predate purges and moves. It may start well
-    /// before the others, so that nobody can tell it what it has missed.
+    /// before the others, so that no peer can report what it has missed.
     func restoreAfterLull() {
         guard plan.faults.contains(.diskPutBack), random.oneIn(2) else { return }
         let node = backups.victim ?? drawNode()

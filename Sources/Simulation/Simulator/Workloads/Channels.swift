@@ -91,7 +91,8 @@ final class Channels: Routine {
 
     private func receive(_ payload: String, _ subscription: Subscription) {
         guard let number = Int(payload), messages.indices.contains(number) else {
-            return scene.fail(.messagesArrive, "nobody has published \(payload)")
+            return scene.fail(
+                .messagesArrive, "received a message that was never published: \(payload)")
         }
         let call = messages[number].call
         call.wasDelivered = true

@@ -118,7 +118,7 @@ extension PartitionLogs {
         let (index, nowNs) = (partition.index, context.now.monotonicNs)
         let replicas = context.routing.logReplicas(of: partition)
         let isDoubtful = context.routing.doubtsLog(of: partition)
-        // An old topology may be wrong about who has the partition. A single node asks nobody.
+        // An old topology may be wrong about who has the partition. A single node has no peers.
         guard context.confirmation.isConfirmed || context.routing.isAlone, !conditions.isSuspended,
             !isDoubtful || context.routing.unverified.topologyState == .current
         else { return !conditions.isSuspended }
