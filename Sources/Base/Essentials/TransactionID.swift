@@ -32,11 +32,21 @@ public struct TransactionID: Hashable, Comparable, Sendable {
         }
     }
 
+    private static let regionShift: UInt64 = 43
+
+    /// The number of the region whose replicas hold its decision; 0 if all regions do.
+    public var decisionRegion: UInt8 {
+        get { usesIntents ? UInt8(serial >> Self.regionShift & 15) : 0 }
+        set { serial = serial & ~(15 << Self.regionShift) | UInt64(newValue) << Self.regionShift }
+    }
+
     /// Whether replicas store its prepared writes. Otherwise its commit record holds them all.
     public var usesIntents: Bool { serial & Self.intentsBit != 0 }
 
     /// The keys in the system database that hold linearizable decisions begin with this.
     public static let linearizableDecisions = Array("logged-".utf8)
+    /// Those of one region's decisions begin with this, and then a byte with the region's number.
+    public static let regionalDecisions = Array("region-".utf8)
 
     public static func < (left: Self, right: Self) -> Bool {
         (left.driver, left.run, left.serial) < (right.driver, right.run, right.serial)

@@ -217,6 +217,20 @@ public enum InjectedBug: CaseIterable, Sendable {
     case ignoresOtherArbiters
     /// A locking round misses the previous holder's write if the arbiter cannot show its copy.
     case trustsUnreadableArbiter
+    /// Numeric quorums of a global key are not raised, so that they need not overlap.
+    case keepsNumbersAcrossRegions
+    /// The nodes of all regions but the first take global keys for local ones.
+    case choosesScopeByNode
+    /// The hint for a remote replica counts towards the local quorum.
+    case countsRemoteHints
+    /// Keys change their scope without stages.
+    case changesScopeAtOnce
+    /// `w=EACH` waits only for the coordinator's region.
+    case answersEachLocally
+    /// A transaction's decision is looked up in the region of the node that asks.
+    case decidesInOwnRegion
+    /// A read of a key that is about to expire relies on its home's invalidation.
+    case trustsHomeClock
     /// A transaction's steps go to another primary than the one that has its branch.
     case reroutesSteps
     /// A transaction's commit is queued behind a command that waits for its lock.

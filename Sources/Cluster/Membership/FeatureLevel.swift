@@ -1,3 +1,5 @@
+internal import MartletPlacement
+
 /// Determines which formats and peer messages a cluster may use.
 ///
 /// Each build supports the levels `lowest...highest`. A cluster has one level, recorded in its
@@ -42,6 +44,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let sizeBounds = fourth
     /// Backups of one instant, in chunks, and restores into a running cluster.
     public static let consistentBackups = fourth
+    /// `Regions` in the topology, scopes and `w=EACH`.
+    public static let regions = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -88,8 +92,11 @@ extension TopologyChange {
     /// The lowest cluster level at which this change may be proposed.
     public var requiredLevel: FeatureLevel {
         switch self {
-        case .setKeyspace(_, _, _, _, .some): .intents
-        case .setKeyspace(_, _, _, .some, _): .orderedMode
+        case .region, .setKeyspace(_, _, _, _, _, .some): .regions
+        case .setKeyspace(_, let quorums, _, _, _, _) where quorums.w == .each: .regions
+        case .join(let description) where description.site != Site(): .regions
+        case .setKeyspace(_, _, _, _, .some, _): .intents
+        case .setKeyspace(_, _, _, .some, _, _): .orderedMode
         case .setDatabase: .linearizableMode
         case .setBound: .sizeBounds
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,

@@ -21,6 +21,15 @@ public struct Keyspace: Hashable, Sendable {
         public var mode: ConsistencyMode? { if case .mode(let mode) = self { mode } else { nil } }
     }
 
+    /// What an admin may set as its scope.
+    public enum ScopeSetting: Hashable, Sendable {
+        case scope(Scope)
+        /// The cluster's.
+        case `default`
+
+        public var scope: Scope? { if case .scope(let scope) = self { scope } else { nil } }
+    }
+
     /// What a transaction on its ordered keys does when it cannot be atomic.
     public enum Atomicity: String, Sendable {
         /// It continues, and is counted.
@@ -41,11 +50,14 @@ public struct Keyspace: Hashable, Sendable {
     /// Nil where the setting of the coordinator decides.
     public internal(set) var mode: ConsistencyMode?
     public internal(set) var atomicity: Atomicity
+    /// Nil for the cluster's default scope.
+    public internal(set) var scope: Scope?
 
     public init(
         prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil, mode: ConsistencyMode? = nil,
-        atomicity: Atomicity = .available
+        atomicity: Atomicity = .available, scope: Scope? = nil
     ) {
+        self.scope = scope
         self.atomicity = atomicity
         self.mode = mode
         self.prefix = prefix
@@ -73,6 +85,13 @@ public struct Keyspace: Hashable, Sendable {
         }
         guard atomicity != .strict || mode != .available else {
             return "atomicity=strict needs mode=ordered or mode=linearizable"
+        }
+        guard mode != .linearizable || scope != .local && quorums.w != .each else {
+            return "linearizable keys need a majority of all regions' replicas: "
+                + "scope=local and w=EACH do not apply"
+        }
+        guard !Quorums.Name.allCases.contains(where: { $0 != .w && quorums[$0] == .each }) else {
+            return "only 'w' can be EACH"
         }
         let range = Topology.replicasRange
         guard self.n.map(range.contains) ?? true else {

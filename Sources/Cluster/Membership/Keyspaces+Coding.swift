@@ -12,6 +12,7 @@ internal import MartletPlacement
 //                 7 mode                        1 ordered, 2 available, 3 linearizable;
 //                                               in a change, 0 for none
 //                 8 atomicity                   1 strict; in a change, 0 for available
+//                 9 scope                       1 local, 2 global; in a change, 0 for the default
 //
 // Only what a keyspace says something about has a field. They have no version of their own: what
 // contains them has. A later version of that may bring further tags. One that is not known is
@@ -25,7 +26,8 @@ extension Keyspaces {
             Policy(
                 quorums: keyspace.quorums, n: keyspace.n.map { .number($0) },
                 mode: keyspace.mode.map { .mode($0) },
-                atomicity: keyspace.atomicity == .strict ? .strict : nil
+                atomicity: keyspace.atomicity == .strict ? .strict : nil,
+                scope: keyspace.scope.map { .scope($0) }
             ).encode(
                 into: &bytes)
         }
@@ -44,7 +46,8 @@ extension Keyspaces {
             all.append(
                 Keyspace(
                     prefix: prefix, quorums: policy.quorums, n: policy.n?.number,
-                    mode: policy.mode?.mode, atomicity: policy.atomicity ?? .available))
+                    mode: policy.mode?.mode, atomicity: policy.atomicity ?? .available,
+                    scope: policy.scope?.scope))
         }
         self.init(ascending: all)
     }
@@ -56,12 +59,14 @@ struct Policy {
     var n: Keyspace.Replicas?
     var mode: Keyspace.Mode?
     var atomicity: Keyspace.Atomicity?
+    var scope: Keyspace.ScopeSetting?
 }
 
 extension Policy {
     private static let nTag: UInt8 = 6
     private static let modeTag: UInt8 = 7
     private static let atomicityTag: UInt8 = 8
+    private static let scopeTag: UInt8 = 9
     /// By their codes.
     private static let modes: [Keyspace.Mode] = [
         .default, .mode(.ordered), .mode(.available), .mode(.linearizable),
@@ -69,7 +74,7 @@ extension Policy {
 
     func encode(into bytes: inout [UInt8]) {
         let fields = Quorums.Name.allCases.filter { quorums[$0] != nil }
-        let others = [n != nil, mode != nil, atomicity != nil].count { $0 }
+        let others = [n != nil, mode != nil, atomicity != nil, scope != nil].count { $0 }
         bytes.appendVarint(UInt64(fields.count + others))
         for name in fields {
             guard let quorum = quorums[name] else { continue }
@@ -79,15 +84,22 @@ extension Policy {
         if let n { bytes += [Self.nTag, UInt8(clamping: n.number ?? 0)] }
         if let code = mode.flatMap(Self.modes.firstIndex) { bytes += [Self.modeTag, UInt8(code)] }
         if let atomicity { bytes += [Self.atomicityTag, atomicity == .strict ? 1 : 0] }
+        if let scope { bytes += [Self.scopeTag, scope.scope?.rawValue ?? 0] }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         self.init()
         var previous: UInt8 = 0
-        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 3)) {
+        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 4)) {
             let tag = try reader.readByte()
             guard tag > previous else { throw .invalid("policy") }
             previous = tag
+            if tag == Self.scopeTag {
+                let code = try reader.readByte()
+                guard code == 0 || Scope(rawValue: code) != nil else { throw .invalid("scope") }
+                scope = Scope(rawValue: code).map { .scope($0) } ?? .default
+                continue
+            }
             if tag == Self.atomicityTag {
                 let code = try reader.readByte()
                 guard code <= 1 else { throw .invalid("atomicity") }

@@ -67,13 +67,15 @@ public struct Keyspaces: Hashable, Sendable {
     /// Makes the keyspace, or changes what is named of it.
     mutating func set(
         _ prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas? = nil,
-        mode: Keyspace.Mode? = nil, atomicity: Keyspace.Atomicity? = nil
+        mode: Keyspace.Mode? = nil, atomicity: Keyspace.Atomicity? = nil,
+        scope: Keyspace.ScopeSetting? = nil
     ) {
         var keyspace = self[prefix] ?? Keyspace(prefix: prefix)
         keyspace.set(quorums)
         if let n { keyspace.n = n.number }
         if let mode { keyspace.mode = mode.mode }
         if let atomicity { keyspace.atomicity = atomicity }
+        if let scope { keyspace.scope = scope.scope }
         put(keyspace, at: prefix)
     }
 

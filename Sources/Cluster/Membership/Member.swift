@@ -48,8 +48,13 @@ public struct MemberDescription: Hashable, Sendable {
     public var zone: String
     /// Its capacity relative to the other members'.
     public var weight: Int
+    /// Not part of its encoding: see `RegionsSection`.
+    public var site: Site
 
-    public init(id: UniqueID, addresses: MemberAddresses, zone: String, weight: Int) {
+    public init(
+        id: UniqueID, addresses: MemberAddresses, zone: String, weight: Int, site: Site = Site()
+    ) {
+        self.site = site
         self.id = id
         self.addresses = addresses
         self.zone = zone
@@ -75,7 +80,7 @@ public struct MemberDescription: Hashable, Sendable {
             return
                 "weight must be \(Self.weightRange.lowerBound) to \(Self.weightRange.upperBound)"
         }
-        return nil
+        return Region.defect(ofName: site.region)
     }
 }
 
@@ -102,5 +107,7 @@ public struct Member: Hashable, Sendable {
     public var clientAddress: String { description.addresses.client }
     public var adminAddress: String { description.addresses.admin }
     public var zone: String { description.zone }
+    public var region: String { description.site.region }
+    public var isWitness: Bool { description.site.isWitness }
     public var weight: Int { description.weight }
 }

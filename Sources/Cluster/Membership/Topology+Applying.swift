@@ -30,6 +30,7 @@ extension Topology {
         case .leave(let id):
             let index = try indexOfMember(id)
             guard members.count > 1 else { throw .lastMemberCannotLeave }
+            try checkLeave(of: members[index])
             next.members[index].isLeaving = true
         case .forget(let ids):
             next.lose(members.filter { ids.contains($0.id) }.map(\.number))
@@ -47,10 +48,16 @@ extension Topology {
             guard lost != heir, members[try indexOfMember(heir)].isStaying else {
                 throw .memberInvalid("the replacement must not be leaving or lost")
             }
+            if let site = member(id: lost)?.description.site,
+                site != member(id: heir)?.description.site
+            {
+                throw .memberInvalid("the replacement must have the same region and role")
+            }
             next.lose(members.filter { $0.id == lost }.map(\.number))
             next.removeDeparted { _ in false }
         case .split(let partitions): try next.split(into: partitions)
         case .replicate(let n): try next.replicate(n)
+        case .region(let change): try next.apply(change)
         case .steer(let order, let number): try next.steer(order, plan: number)
         case .setKeyspace, .unsetKeyspace: try next.take(keyspaces(after: change))
         case .setDatabase(let database, let isOn): next.set(database, isLinearizable: isOn)
@@ -58,15 +65,19 @@ extension Topology {
         }
         try next.reviewBounds()
         try next.noteModes(since: self)
+        try next.checkRegions()
+        try next.noteScopes(since: self)
+        next.noteUseOfRegions()
         // Who was given up before may yet hold something by the table.
         let isPlanned = !change.forgotten.contains { id in
             member(id: id).map { (goal ?? placement).members.contains($0.number) } ?? false
         }
         guard next != self || !isPlanned else { return self }
-        guard next.members.contains(where: \.isStaying) else { throw .lastMemberCannotLeave }
+        guard !next.capacities.isEmpty else { throw .lastMemberCannotLeave }
         next.epoch += 1
         let isAtOnce = clusterIsEmpty && movesVnodes(by: change) && !change.isAlwaysPlanned
         if isAtOnce {
+            try next.retireEmptyRegions()
             next.solvePlacement()
         } else if movesVnodes(by: change) {
             try next.extendPlan(by: change, after: self, isStaged: isStaged)
@@ -94,7 +105,7 @@ extension Topology {
         for index in members.indices where lost.contains(members[index].number) {
             members[index].isLost = true
         }
-        guard !members.contains(where: \.isStaying) else { return }
+        guard capacities.isEmpty else { return }
         for index in members.indices { members[index].isLeaving = false }
     }
 
@@ -102,6 +113,7 @@ extension Topology {
     package func joined(by all: [MemberDescription]) throws(TopologyRefusal) -> Topology {
         var next = self
         for description in all { try next.join(description) }
+        next.noteUseOfRegions()
         next.solvePlacement()
         next.epoch += 1
         next.noteFences(since: self)
@@ -169,6 +181,8 @@ extension Topology {
 
     private mutating func join(_ description: MemberDescription) throws(TopologyRefusal) {
         guard member(id: description.id) == nil else { return }
+        var description = description
+        description.site = try site(ofJoining: description.site)
         try checkDescription(description)
         guard members.count < Self.membersMax else { throw .tooManyMembers(max: Self.membersMax) }
         guard nextNumber.rawValue < .max else { throw .numbersUsedUp }
@@ -193,8 +207,12 @@ extension Topology {
     /// a fresh placement mixes the peers best.
     private mutating func solvePlacement() {
         tiers = Tiers(counts: wantedCounts)
-        placement = PlacementTable.solve(partitioning, n: nMax, members: capacities)
-            .nested(tiers.counts.levels, members: capacities)
+        settleRegions()
+        placement =
+            regions.areSeveral
+            ? solveRegions(near: nil)
+            : PlacementTable.solve(partitioning, n: nMax, members: capacities)
+                .nested(tiers.counts.levels, members: capacities)
         transfers = []
         goal = nil
         plan = nil

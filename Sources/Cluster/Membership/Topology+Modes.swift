@@ -69,6 +69,10 @@ extension Topology {
         absent: Set<NodeNumber>, _ progress: (NodeNumber) -> MoveProgress?
     ) -> [NodeNumber] {
         guard let change = linearizable.change else { return [] }
+        // A log's majority need not overlap a local quorum, so the scope changes first.
+        if change.stage == .draining, regions.scopeChange != nil {
+            return activeMembers.map(\.number)
+        }
         return activeMembers.map(\.number).filter { node in
             if change.stage == .draining, absent.contains(node) { return false }
             guard let progress = progress(node) else { return true }

@@ -227,7 +227,10 @@ extension Topology {
         var begun: [Transfer] = []
         let levels = tiers.counts.levels
         for partition in ordered {
-            let transfer = Transfer.next(of: partition, to: goal, levels, in: self)
+            let transfer =
+                regions.areSeveral
+                ? nextTransfer(of: partition, acrossRegionsTo: goal)
+                : Transfer.next(of: partition, to: goal, levels, in: self)
             // Nobody gives up what only he has.
             guard self.row(after: transfer).contains(where: { standing(of: $0) == .member }) else {
                 continue
@@ -262,6 +265,7 @@ extension Topology {
         }
         self.goal = nil
         plan = nil
+        settleRegions()
     }
 }
 

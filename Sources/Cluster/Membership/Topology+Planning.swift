@@ -4,7 +4,9 @@ public import MartletPlacement
 /// Who is to hold what, and what admins say to that.
 extension Topology {
     /// Those who are to hold something.
-    public var capacities: [Capacity] { members.filter(\.isStaying).map(Capacity.init) }
+    public var capacities: [Capacity] {
+        members.filter { $0.isStaying && storesData($0) }.map(Capacity.init)
+    }
 
     /// Vnodes that have yet to get keys.
     public var movesLeft: Int {
@@ -14,7 +16,8 @@ extension Topology {
 
     /// Whether the member has come with the plan, and is yet to get its share.
     public func isJoining(_ member: Member) -> Bool {
-        member.isStaying && plan?.origin.last.map { $0.node < member.number } ?? false
+        member.isStaying && storesData(member)
+            && plan?.origin.last.map { $0.node < member.number } ?? false
     }
 
     /// The placement once all partitions have arrived that are on their way.
@@ -24,8 +27,13 @@ extension Topology {
 
     /// Decides who is to hold what: by weights and zones, as near to a table as can be.
     mutating func aim(near table: PlacementTable) throws(TopologyRefusal) {
+        try retireEmptyRegions()
+        guard !regions.areSeveral else {
+            let goal = solveRegions(near: table)
+            placement = placement.widened(to: max(placement.replicaCount, goal.replicaCount))
+            return self.goal = goal
+        }
         let capacities = capacities
-        guard !capacities.isEmpty else { throw .lastMemberCannotLeave }
         if tiers.next == nil { settleCounts() }
         // Where later replicas have less, they are the ones to go.
         let previous = isTiered ? table.narrowed(to: nMax) : table
@@ -78,7 +86,12 @@ extension Topology {
 
     /// Who has joined leaves again, and what has moved moves back, by the same stages.
     private mutating func goBack(from aborted: MovePlan) throws(TopologyRefusal) {
-        for index in members.indices { members[index].isLeaving = true }
+        // The members of a region that was being added stay, without data.
+        for index in members.indices
+        where storesData(members[index]) && regions[members[index].region]?.state != .joining {
+            members[index].isLeaving = true
+        }
+        reverseRegions()
         for earlier in aborted.origin {
             guard let index = index(of: earlier.node) else { continue }
             members[index].isLeaving = false

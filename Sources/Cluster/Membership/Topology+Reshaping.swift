@@ -19,9 +19,12 @@ extension Topology {
                 next.set(database, isLinearizable: isOn)
             }
             if case .setBound(let update) = change { try next.apply(update) }
+            if case .region(let change) = change { try next.apply(change) }
             try next.take(keyspaces(after: change))
             try next.reviewBounds()
             try next.noteModes(since: self)
+            try next.checkRegions()
+            try next.noteScopes(since: self)
             return nil
         } catch {
             return error
@@ -69,10 +72,14 @@ extension Topology {
     }
 
     private func checkMembers(for replicas: Int) throws(TopologyRefusal) {
-        guard replicas > max(nMax, capacities.count) else { return }
-        throw .shapeInvalid(
-            "\(replicas) replicas need as many members, but the cluster will have "
-                + "only \(capacities.count): add nodes first")
+        for region in regions.all where region.state != .leaving {
+            let count = capacities(in: region.name).count
+            guard replicas > max(nMax, count) else { continue }
+            throw .shapeInvalid(
+                "\(replicas) replicas need as many members, but "
+                    + (regions.areSeveral ? "region \(region.name)" : "the cluster")
+                    + " will have only \(count): add nodes first")
+        }
     }
 }
 

@@ -49,26 +49,34 @@ public struct Topology: Hashable, Sendable {
     /// The ACL users. Empty below feature level 2.
     public internal(set) var users = UserRecords()
     public internal(set) var linearizable = Linearizable()
+    public internal(set) var regions = Regions()
     /// Nil until the cluster has had a size bound, since a step cannot remove a section.
     public internal(set) var usedBounds: [SizeBound]?
 
     /// The topology of a new cluster of one.
     ///
     /// - Precondition: `member.defect == nil`; `Partitioning.isValid(count: partitions)`;
-    ///   `1 <= n <= PlacementTable.replicasMax`.
+    ///   `1 <= n <= PlacementTable.replicasMax`; the member is no witness, and names a region only
+    ///   at `FeatureLevel.regions` or above.
     public static func founded(
         by member: MemberDescription, clusterID: UniqueID, n: Int, partitions: Int,
         featureLevel: FeatureLevel = .initial
     ) -> Topology {
         invariant(member.defect == nil, member.defect ?? "")
         invariant((1...PlacementTable.replicasMax).contains(n), "n \(n)")
+        invariant(
+            member.site == Site() || featureLevel >= .regions && !member.site.isWitness,
+            "a cluster cannot be founded at this site")
         let first = Member(number: NodeNumber(rawValue: 1), description: member)
-        return Topology(
+        var topology = Topology(
             clusterID: clusterID, epoch: 1, n: n, members: [first],
             nextNumber: NodeNumber(rawValue: 2),
             placement: .solve(partitions: partitions, n: n, members: [Capacity(first)]),
             flushStamp: 0, fences: Array(repeating: 1, count: partitions),
             featureLevel: featureLevel)
+        topology.regions.all[0].name = first.region
+        topology.noteUseOfRegions()
+        return topology
     }
 
     /// The same for a cluster that goes on with the data of another one, which is no more: nobody
@@ -83,7 +91,9 @@ public struct Topology: Hashable, Sendable {
         var next = founded(
             by: member, clusterID: clusterID, n: n, partitions: partitions,
             featureLevel: featureLevel)
+        let regions = next.regions
         next.set(before.sections)
+        next.regions = regions
         let first = Member(number: before.nextNumber, description: member)
         next.members = [first]
         next.nextNumber = NodeNumber(rawValue: first.number.rawValue + 1)

@@ -9,7 +9,7 @@ struct TopologyAudit {
     var defect: String? {
         guard topology.epoch > 0, topology.epoch < .max else { return "epoch" }
         guard (1...PlacementTable.replicasMax).contains(topology.n) else { return "n" }
-        return membersDefect ?? placementDefect ?? transfersDefect
+        return topology.regions.defect ?? membersDefect ?? placementDefect ?? transfersDefect
             ?? topology.keyspaces.defect(n: topology.n)
     }
 
@@ -28,8 +28,10 @@ struct TopologyAudit {
     private var placementDefect: String? {
         let (placement, partitioning) = (topology.placement, topology.partitioning)
         let isBetween =
-            topology.isMoving && (topology.plan != nil || placement.replicaCount <= topology.nMax)
-        guard isBetween || placement.replicaCount == min(topology.nMax, topology.members.count)
+            topology.isMoving
+            && (topology.plan != nil
+                || placement.replicaCount <= topology.nMax * topology.regions.all.count)
+        guard isBetween || placement.replicaCount == topology.settledReplicaCount
         else { return "replica count" }
         guard topology.fences.count == partitioning.count else { return "fences" }
         let split = topology.splitEpoch

@@ -148,6 +148,7 @@ public struct TopologyAuthority: Sendable {
         if case .ticked = event {
             resendIfDue(now: now, into: &effects)
             commitIfSettled(now: now, into: &effects)
+            advanceScopes(into: &effects)
             advanceModes(into: &effects)
             moveOn(now: now, into: &effects)
         }
@@ -180,6 +181,26 @@ public struct TopologyAuthority: Sendable {
         guard 4 * staying <= 3 * busy.count || now.monotonicNs >= gatheringNs else { return }
         (mayMoveOn, gatheringNs) = (false, now.monotonicNs + Self.gatherNs)
         append(next, nil, into: &effects)
+    }
+
+    private mutating func advanceScopes(into effects: inout [AuthorityEffect]) {
+        guard topology.regions.scopeChange != nil else { return }
+        let awaited = topology.scopeChangeAwaits { progress[$0] }
+        for node in awaited { effects.append(.inquire(node)) }
+        if case .idle = work, awaited.isEmpty {
+            append(topology.advancingScopes(), nil, into: &effects)
+        }
+    }
+
+    /// A scope change slows the writes of its keys until it ends, which needs every member.
+    private func checkScopeChange(in outcome: Topology) throws(TopologyRefusal) {
+        guard outcome.regions.scopeChange.map({ $0 != topology.regions.scopeChange }) == true
+        else { return }
+        let down = topology.activeMembers.filter { !$0.isWitness && absent.contains($0.number) }
+        guard !down.isEmpty else { return }
+        throw .keyspaceInvalid(
+            "a change of scope needs every member, but \(Self.list(down.map(\.number))) cannot be "
+                + "reached")
     }
 
     private mutating func advanceModes(into effects: inout [AuthorityEffect]) {
@@ -308,6 +329,7 @@ public struct TopologyAuthority: Sendable {
         do {
             let change = try checked(proposal.change, now: now)
             let outcome = try topology.applying(change, clusterIsEmpty: true)
+            try checkScopeChange(in: outcome)
             if outcome == topology {
                 answerUnchanged(proposal, now: now, into: &effects)
             } else if topology.movesVnodes(by: proposal.change) {

@@ -23,6 +23,8 @@ internal import MartletPlacement
 //     16 delete users    count (varint), names (varint size and bytes each)
 //     17 set database    its number (1), whether it is linearizable (1)
 //     18 set bound       update (see SizeBound.swift)
+//     23 join at a site  description, site (see Regions+Coding.swift)
+//     24 region          change (see Regions+Coding.swift)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -46,14 +48,21 @@ extension TopologyChange {
         case deleteUsers = 16
         case setDatabase = 17
         case setBound = 18
+        case joinAtSite = 23
+        case region = 24
     }
 
     public func encode(into bytes: inout [UInt8]) {
         bytes.append(Self.version)
         switch self {
         case .join(let description):
-            bytes.append(Kind.join.rawValue)
+            let hasSite = description.site != Site()
+            bytes.append((hasSite ? Kind.joinAtSite : Kind.join).rawValue)
             description.encode(into: &bytes)
+            if hasSite { description.site.encode(into: &bytes) }
+        case .region(let change):
+            bytes.append(Kind.region.rawValue)
+            change.encode(into: &bytes)
         case .updateAddresses(let id, let addresses):
             bytes.append(Kind.updateAddresses.rawValue)
             id.encode(into: &bytes)
@@ -68,10 +77,11 @@ extension TopologyChange {
             bytes.append(Kind.weigh.rawValue)
             id.encode(into: &bytes)
             bytes.appendVarint(UInt64(weight))
-        case .setKeyspace(let prefix, let quorums, let n, let mode, let atomicity):
+        case .setKeyspace(let prefix, let quorums, let n, let mode, let atomicity, let scope):
             bytes.append(Kind.setKeyspace.rawValue)
             bytes.appendSized(prefix)
-            Policy(quorums: quorums, n: n, mode: mode, atomicity: atomicity).encode(into: &bytes)
+            Policy(quorums: quorums, n: n, mode: mode, atomicity: atomicity, scope: scope)
+                .encode(into: &bytes)
         case .unsetKeyspace(let prefix):
             bytes.append(Kind.unsetKeyspace.rawValue)
             bytes.appendSized(prefix)
@@ -118,6 +128,11 @@ extension TopologyChange {
         guard let kind = Kind(rawValue: try reader.readByte()) else { throw .invalid("change") }
         switch kind {
         case .join: self = .join(try MemberDescription(from: &reader))
+        case .joinAtSite:
+            var description = try MemberDescription(from: &reader)
+            description.site = try Site(from: &reader)
+            self = .join(description)
+        case .region: self = .region(try RegionChange(from: &reader))
         case .updateAddresses:
             let id = try UniqueID(from: &reader)
             self = .updateAddresses(id, try MemberAddresses(from: &reader))
@@ -135,7 +150,7 @@ extension TopologyChange {
             let policy = try Policy(from: &reader)
             self = .setKeyspace(
                 prefix: prefix, policy.quorums, n: policy.n, mode: policy.mode,
-                atomicity: policy.atomicity)
+                atomicity: policy.atomicity, scope: policy.scope)
         case .unsetKeyspace:
             self = .unsetKeyspace(prefix: try reader.readSized(max: Keyspace.prefixSizeMax))
         case .rezone:

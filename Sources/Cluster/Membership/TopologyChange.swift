@@ -27,9 +27,10 @@ public enum TopologyChange: Hashable, Sendable {
     /// Makes the keyspace with this prefix, or changes what is named of it; `default` takes back.
     case setKeyspace(
         prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil, mode: Keyspace.Mode? = nil,
-        atomicity: Keyspace.Atomicity? = nil)
+        atomicity: Keyspace.Atomicity? = nil, scope: Keyspace.ScopeSetting? = nil)
     /// Without such a keyspace, nothing changes.
     case unsetKeyspace(prefix: [UInt8])
+    case region(RegionChange)
     /// Makes all keys of a database linearizable, or leaves their modes to keyspaces and settings.
     case setDatabase(Database, isLinearizable: Bool)
     /// A keyspace has to exist before it gets a bound.
@@ -49,6 +50,7 @@ public enum TopologyChange: Hashable, Sendable {
     var isAlwaysPlanned: Bool {
         switch self {
         case .split, .replicate, .setKeyspace, .unsetKeyspace: true
+        case .region: false
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
             .finalize, .setUser, .deleteUsers, .setDatabase, .setBound:
             false
@@ -74,12 +76,20 @@ extension Topology {
     /// Whether vnodes move.
     public func movesVnodes(by change: TopologyChange) -> Bool {
         switch change {
-        case .join, .leave, .weigh, .rezone, .split, .replicate: true
+        case .split, .replicate: true
+        case .join(let description):
+            description.site == Site()
+                || !description.site.isWitness && regions[description.site.region] != nil
+        case .leave(let id), .weigh(let id, _), .rezone(let id, _):
+            member(id: id).map(storesData) ?? true
+        case .region(.add(let name, _)): regions[name] == nil
+        case .region(.remove(let name)): regions[name] != nil
+        case .region(.rename), .region(.setDefaultScope): false
         case .forget, .replace:
             holders.contains { number in
                 member(number).map { change.forgotten.contains($0.id) } ?? false
             }
-        case .setKeyspace(let prefix, _, _, _, _), .unsetKeyspace(let prefix):
+        case .setKeyspace(let prefix, _, _, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
             .setBound:
@@ -89,8 +99,10 @@ extension Topology {
 
     func keyspaces(after change: TopologyChange) -> Keyspaces {
         var next = keyspaces
-        if case .setKeyspace(let prefix, let quorums, let n, let mode, let atomicity) = change {
-            next.set(prefix, quorums, n: n, mode: mode, atomicity: atomicity)
+        if case .setKeyspace(let prefix, let quorums, let n, let mode, let atomicity, let scope) =
+            change
+        {
+            next.set(prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope)
         }
         if case .unsetKeyspace(let prefix) = change { next.unset(prefix) }
         return next

@@ -135,16 +135,19 @@ extension Topology {
         next.flushStamp = step.flushStamp
         next.n = step.n ?? n
         next.tiers = step.tiers ?? tiers
-        next.set(step.sections)
         next.members.removeAll { step.removed.contains($0.number) }
         for member in step.changed {
             if let index = next.index(of: member.number) {
+                // A site changes only with the section of regions.
+                let site = next.members[index].description.site
                 next.members[index] = member
+                next.members[index].description.site = site
             } else {
                 let index = next.members.firstIndex { $0.number > member.number }
                 next.members.insert(member, at: index ?? next.members.endIndex)
             }
         }
+        next.set(step.sections)
         if let keyspaces = step.keyspaces { next.keyspaces = keyspaces }
         guard let table = step.placement.applied(to: placement) else { return nil }
         next.placement = table

@@ -117,7 +117,10 @@ public struct PlacementTable: Hashable, Sendable {
 
     /// The first `count` fallbacks of `partition`: walking the ring clockwise, every node not yet
     /// met, in the order of its places. Fewer when there are no more nodes.
-    public func fallbacks(of partition: PartitionID, count: Int) -> [NodeNumber] {
+    public func fallbacks(
+        of partition: PartitionID, count: Int,
+        where isEligible: (NodeNumber) -> Bool = { _ in true }
+    ) -> [NodeNumber] {
         guard count > 0 else { return [] }
         let primaries = replicas(of: partition)
         var found: [NodeNumber] = []
@@ -127,6 +130,7 @@ public struct PlacementTable: Hashable, Sendable {
             if node == Self.vacancy || primaries.contains(node) || found.contains(node) {
                 continue
             }
+            guard isEligible(node) else { continue }
             found.append(node)
             if found.count == count { break }
         }

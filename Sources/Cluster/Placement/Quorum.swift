@@ -6,6 +6,8 @@ public enum Quorum: Sendable, Hashable {
     /// More than half of n.
     case quorum
     case all
+    /// For writes: a majority of the primaries in every region, besides a `quorum`.
+    case each
     /// What is said further down: for a request by its keyspace, for a keyspace by the node's
     /// settings.
     case `default`
@@ -15,7 +17,7 @@ public enum Quorum: Sendable, Hashable {
 
     /// In one byte. In memory, on disk and on the wire; never reuse.
     ///
-    ///     0…16 = that many, 0x80 one, 0x81 quorum, 0x82 all, 0x83 default
+    ///     0…16 = that many, 0x80 one, 0x81 quorum, 0x82 all, 0x83 default, 0x84 each
     public var code: UInt8 {
         switch self {
         case .number(let number): UInt8(max(0, min(number, Self.numberMax)))
@@ -23,6 +25,7 @@ public enum Quorum: Sendable, Hashable {
         case .quorum: 0x81
         case .all: 0x82
         case .default: 0x83
+        case .each: 0x84
         }
     }
 
@@ -33,6 +36,7 @@ public enum Quorum: Sendable, Hashable {
         case 0x81: self = .quorum
         case 0x82: self = .all
         case 0x83: self = .default
+        case 0x84: self = .each
         default:
             guard code <= Self.numberMax else { return nil }
             self = .number(Int(code))
@@ -45,7 +49,7 @@ public enum Quorum: Sendable, Hashable {
         switch self {
         case .number(let number): number
         case .one: 1
-        case .quorum: n / 2 + 1
+        case .quorum, .each: n / 2 + 1
         case .all: n
         case .default: nil
         }
@@ -58,6 +62,7 @@ public enum Quorum: Sendable, Hashable {
         case .one: "ONE"
         case .quorum: "QUORUM"
         case .all: "ALL"
+        case .each: "EACH"
         case .default: "DEFAULT"
         }
     }

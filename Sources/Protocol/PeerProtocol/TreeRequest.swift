@@ -81,6 +81,9 @@ public enum KeyComparison: UInt8, Sendable {
     case insisting = 1
     /// The requester has missed a purge. It learns what differs, and is sent nothing.
     case behind = 2
+    /// Like `insisting`, but refused unless the requester has received all that it lacked. From
+    /// feature level 4 on.
+    case complete = 3
 }
 
 /// A request about a partition, as it is on the wire: see `MaintenanceRequest`.

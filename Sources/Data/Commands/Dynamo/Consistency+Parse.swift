@@ -15,6 +15,7 @@ extension Quorum {
         case "one": self = .one
         case "quorum": self = .quorum
         case "all": self = .all
+        case "each": self = .each
         case "default": self = .default
         default:
             guard let number = Int64(decimal: text), 0 <= number, number <= Self.numberMax else {
@@ -81,6 +82,7 @@ extension ConsistencyOverride {
         if quorum == .number(0), !place.mayBeZero {
             throw CommandFailure("ERR R and W must be at least 1")
         }
+        if quorum == .each, place != .w { throw CommandFailure("ERR only W can be EACH") }
         quorums[place] = quorum
     }
 }

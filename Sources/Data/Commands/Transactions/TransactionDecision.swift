@@ -97,7 +97,10 @@ public enum TransactionDecision {
     }
 
     private static func key(of id: TransactionID) -> [UInt8] {
-        let key = key(id.driver, stripe: id.run % stripes + (id.isLinearizable ? stripes : 0))
+        var key = key(id.driver, stripe: id.run % stripes + (id.isLinearizable ? stripes : 0))
+        if id.decisionRegion != 0 {
+            key = TransactionID.regionalDecisions + [id.decisionRegion] + key
+        }
         return id.decisionSlot.map { key + hashTag(tags[Int($0)]) } ?? key
     }
 

@@ -42,6 +42,8 @@ public final class TransactionStep: Sendable, Equatable {
     /// The key is linearizable, and the transaction's ID is not.
     public static let needsLog = Reply.error("TXLOG", .notDone, "the key is linearizable")
 
+    /// The key is global, and the transaction's decision is in one region. Never on the wire.
+    public static let needsGlobalDecision = Reply.error("TXGLOBAL", .notDone, "the key is global")
     public static let tooLarge = Reply.error(
         "ERR the values that the transaction uses exceed the memory for one transaction")
     public static let diskFull = Reply.error(

@@ -31,6 +31,7 @@ struct Coordination: Sendable {
     var storeWaiters = StoreWaiters()
     var reads = ReadRounds()
     var writes = WriteRounds()
+    var remoteWrites = RemoteWrites()
     var lastWrites = LastWrites()
     var backlog = Backlog()
     var notices = Outbox<CoordinationNotice>()
@@ -283,6 +284,7 @@ struct Coordination: Sendable {
         reviewOwnWrites(&store, &context)
         replies.failedWrites.tick(nowNs: context.now.monotonicNs)
         stalledPeers.tick(nowNs: context.now.monotonicNs)
+        tickRegions(&context)
         precomputations.tick(&replies, &context)
         storePrecomputed(&store, &context)
         expireBranches(&store, &context)
@@ -353,7 +355,7 @@ extension Coordination {
     @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
     @inline(__always) var isBusy: Bool {
         commandCount > 0 || !replies.transactions.isEmpty || !participant.branches.isEmpty
-            || logs.lockCount > 0
+            || logs.lockCount > 0 || !remoteWrites.isEmpty
     }
     @inline(__always) var writesCount: Int {
         writes.rounds.count + queues.clearedWritesCount
@@ -378,6 +380,7 @@ extension Coordination {
         [
             ("key queues", queues.isEmpty), ("reads", !reads.isAwaited),
             ("writes", writes.commandCount == 0 && (writes.rounds.count > 0 || writes.bytes == 0)),
+            ("writes to other regions", remoteWrites.commandCount == 0),
             ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
             (
@@ -414,6 +417,12 @@ extension Coordination: InFlightRequests {
 
     func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
         if injected(.purgesHeldKeys) { return false }
+        // It may yet become a hint.
+        if let oldest = remoteWrites.oldestID.flatMap({ remoteWrites[$0] }),
+            oldest.sentNs <= startedNs
+        {
+            return true
+        }
         return writes.rounds.least {
             $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
         }

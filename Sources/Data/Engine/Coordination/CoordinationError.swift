@@ -81,6 +81,14 @@ enum CoordinationError {
         return .error("NOQUORUM", .notDone, "\(count) of \(required) \(noun) can be reached")
     }
 
+    static func noRegionQuorum(_ count: Int, of required: Int, _ outcome: ErrorOutcome) -> Reply {
+        let state = outcome == .notDone ? "can be reached" : "have stored it"
+        return .error(
+            "NOQUORUM", outcome,
+            "the write needs a majority in each region, but in one only \(count) of \(required) "
+                + "replicas \(state)")
+    }
+
     static func diskTimeout(ns: UInt64) -> Reply {
         .error("OVERLOADED", .notDone, "the disk has not answered in \(ns / 1_000_000) ms")
     }

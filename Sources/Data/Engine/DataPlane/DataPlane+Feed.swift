@@ -14,6 +14,12 @@ extension DataPlane {
     }
 
     mutating func expireDueKeys() {
+        for _ in 0..<Self.expiriesPerTickMax {
+            guard let key = context.readsBeforeExpiry.takeDue(nowMs: context.expiredMs) else {
+                break
+            }
+            context.emit(KeyChange(key: key, events: []), after: .none)
+        }
         guard !store.expiryTimers.isEmpty else { return }
         for key in store.takeDueExpiries(countMax: Self.expiriesPerTickMax, &context) {
             maintenance.expire(key, &store, &context)

@@ -28,6 +28,9 @@ extension DataPlane {
         blocking.noteRoutingChange()
         coordination.followLogs(&context)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
+        if context.routing.regions.coordinatesOthers(than: former.regions) {
+            coordination.stopCoordinating(where: { _ in true }, &store, &context)
+        }
         if !change.isEmpty {
             interrupt(change)
             store.follow(change, &context)

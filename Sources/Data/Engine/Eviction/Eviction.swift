@@ -104,7 +104,8 @@ struct Eviction: Sendable {
         for position in exchange(&context.bounds.all[bound].uses, with: RecentUses()).positions {
             let partition = partitioning.partition(of: position)
             if batchOfPartition[partition.index] == nil,
-                let home = context.home(of: Self.sampleKey(of: bound, at: position, context.bounds))
+                let home = context.globalHome(
+                    of: Self.sampleKey(of: bound, at: position, context.bounds))
             {
                 let shards = home == context.routing.node ? 1 : shardCounts[home] ?? .max
                 let shard = partitioning.shard(of: partition, among: shards)
@@ -131,7 +132,7 @@ struct Eviction: Sendable {
         for case (let partition, let usage?) in zip(partitioning.all, usages) {
             let first = partitioning.positions(of: partition).lowerBound
             let key = Self.sampleKey(of: bound, at: first, context.bounds)
-            let isHome = context.home(of: key) == node
+            let isHome = context.globalHome(of: key) == node
             guard isHome || isFull, context.routing.replicas(of: key).isServedHere else { continue }
             parts.append(
                 .init(partition: partition.rawValue, isHome: isHome, bytes: max(0, usage.bytes)))

@@ -32,6 +32,8 @@ struct ShardContext: Sendable {
     var isSpaceExhausted = false
     var fullPeers = FullPeers()
     var feed = FeedInterest.none
+    /// See `noteRead`.
+    var readsBeforeExpiry = ExpiryTimers()
     var bounds = ShardBounds()
     /// A hash in which a read has met many expired fields. The next tick removes them.
     var hashToSweep: ObjectKey?

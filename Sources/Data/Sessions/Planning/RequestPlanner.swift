@@ -54,6 +54,8 @@ final class RequestPlanner {
     private(set) var bulkBounds: Bounds
     private let keyspaces: Keyspaces
     private let hasLinearizableKeys: Bool
+    /// Nil in a cluster of one region.
+    private var scopes: ScopeRules?
     private let mode: (TransactionKey) -> ConsistencyMode
 
     init(
@@ -77,6 +79,14 @@ final class RequestPlanner {
         ) {
             topology.mode(of: $0.bytes, in: $0.database, otherwise: setting)
         }
+        if topology.regions.areSeveral { scopes = ScopeRules(topology) }
+    }
+
+    /// Whether a transaction on these keys can be decided in one region of several.
+    func areLocal(_ keys: some Sequence<ObjectKey>) -> Bool {
+        scopes.map { scopes in
+            keys.allSatisfy { scopes.access(to: $0.bytes, in: $0.database).0 == .local }
+        } ?? false
     }
 
     func firstLinearizable(of keys: [ObjectKey]) -> ObjectKey? {

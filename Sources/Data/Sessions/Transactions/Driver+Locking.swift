@@ -100,11 +100,22 @@ extension Driver {
     }
 
     private func begin(_ keys: [Int], mayWait: Bool, done: @escaping ([Reply]) -> Void) {
+        if isLocal, !desk.planner.areLocal(keys.lazy.map { [group] in group.keys.keys[$0] }) {
+            isLocal = false
+            guard !hasBegun else {
+                return desk.loop.after(ms: 0) {
+                    done(keys.map { _ in TransactionStep.needsGlobalDecision })
+                }
+            }
+        }
         // The ID cannot change once a lock has it.
         if !hasBegun, desk.featureLevel >= .intents {
             let partition = desk.partitioning.partition(
                 of: (loggedKey ?? group.keys.keys[keys[0]]).position)
             id.decisionSlot = desk.partitioning.slots(of: partition).lowerBound
+            if isLocal, !id.isLinearizable {
+                id.decisionRegion = desk.host.topology.homeRegion(of: desk.host.number).number
+            }
         }
         hasBegun = true
         if mayWait { waitingSinceNs = desk.loop.now.monotonicNs }
@@ -125,6 +136,7 @@ extension Driver {
         for (key, reply) in zip(keys, replies) where reply.isError {
             let isRefused = [
                 TransactionStep.busy, TransactionStep.needsLog, TransactionStep.tooLarge,
+                TransactionStep.needsGlobalDecision,
             ].contains(reply)
             if isRefused { group.keys.values[key].isHeld = false }
             if reply == TransactionStep.needsLog { loggedKey = group.keys.keys[key] }
@@ -135,7 +147,7 @@ extension Driver {
             }
         }
         guard let failure else { return busy }
-        if loggedKey == nil || id.isLinearizable {
+        if failure != TransactionStep.needsGlobalDecision, loggedKey == nil || id.isLinearizable {
             fail(failure)
         } else if group.members.count == 1 {
             restart()

@@ -36,6 +36,9 @@ final class Driver {
     private(set) var knownKeys: [ObjectKey] = []
     /// A linearizable key that it has met.
     var loggedKey: ObjectKey?
+    /// Whether it has met only local keys. Otherwise its decision must survive this region, since
+    /// replicas in the others wait for it.
+    var isLocal: Bool
     /// The keys with writes, in the order of the first. They are committed in that order, which
     /// decides which of its keys a blocked client gets.
     private(set) var written: [Int] = []
@@ -53,6 +56,7 @@ final class Driver {
         (self.group, self.desk, id) = (group, desk, desk.janitor.nextID())
         sender = RequestBatches.Sender(session: first.session.index, consistency: first.consistency)
         loggedKey = desk.planner.firstLinearizable(of: first.keys)
+        isLocal = first.isLocal
         let timeoutMs = max(first.consistency.timeoutMs ?? 0, desk.configuration.requestTimeoutMs)
         // Without renewals, a millisecond for the steps on each key.
         let stepsMs = desk.featureLevel >= .intents ? 0 : first.keys.count

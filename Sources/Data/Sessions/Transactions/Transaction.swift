@@ -41,6 +41,8 @@ final class Transaction {
     let size: Int
     let consistency: ConsistencyOverride
     let isLinearizable: Bool
+    /// See `RequestPlanner.areLocal`.
+    let isLocal: Bool
     /// Set if the body has scripts.
     var script: ScriptTransaction?
     /// Whether the body runs key by key if it cannot be atomic.
@@ -68,6 +70,7 @@ final class Transaction {
         self.session = session
         self.consistency = consistency.map(session.consistency.overridden) ?? session.consistency
         isLinearizable = session.desk.planner.firstLinearizable(of: keys) != nil
+        isLocal = session.desk.planner.areLocal(keys)
         isLong = keys.count > 4 * TransactionGroup.keysMax || size > 16 * TransactionGroup.bytesMax
         // `NOLOOP` must know whose write it is.
         isAlone = isLong || session.tracking != nil
@@ -81,7 +84,7 @@ final class Transaction {
 
     func mayShareDriver(with other: Transaction) -> Bool {
         !isAlone && !other.isAlone && consistency == other.consistency
-            && isLinearizable == other.isLinearizable
+            && isLinearizable == other.isLinearizable && isLocal == other.isLocal
     }
 
     func restart() {

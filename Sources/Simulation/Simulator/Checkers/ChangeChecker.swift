@@ -75,7 +75,7 @@ extension Keyspaces {
     fileprivate func show(_ change: TopologyChange) -> Bool {
         switch change {
         case .unsetKeyspace(let prefix): return self[prefix] == nil
-        case .setKeyspace(let prefix, let wanted, let n, let mode, _):
+        case .setKeyspace(let prefix, let wanted, let n, let mode, _, _):
             guard let quorums = self[prefix]?.quorums, n == nil || n?.number == self[prefix]?.n,
                 mode == nil || mode?.mode == self[prefix]?.mode
             else { return false }

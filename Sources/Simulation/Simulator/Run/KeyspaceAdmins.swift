@@ -50,7 +50,8 @@ final class KeyspaceAdmins {
     }
 
     private func propose(_ change: TopologyChange, at admin: Int) {
-        if case .setKeyspace(_, _, .number(1), _, _) = change, !scene.losses.allowSingleCopies() {
+        if case .setKeyspace(_, _, .number(1), _, _, _) = change, !scene.losses.allowSingleCopies()
+        {
             return
         }
         changes += 1

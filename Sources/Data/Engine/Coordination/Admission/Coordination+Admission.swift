@@ -17,11 +17,14 @@ extension Coordination {
     @inline(__always)
     var commandCount: Int {
         queues.count + writes.commandCount + storeWaiters.commandCount + logs.replyCount
+            + remoteWrites.commandCount
     }
 
     /// A full shard takes only reads that it can answer at once.
     @inline(__always)
-    var isFull: Bool { commandCount >= limits.count || writes.bytes >= limits.bytes }
+    var isFull: Bool {
+        commandCount >= limits.count || writes.bytes + remoteWrites.bytes >= limits.bytes
+    }
 
     /// The reply to a linearizable read is held until a quorum has confirmed the leader.
     @inline(never)

@@ -83,10 +83,22 @@ struct EpochGate: Sendable {
             && context.routing.epoch >= context.confirmation.newestEpoch
         if isConfirmed { context.confirmation.isConfirmed = true }
         if isAsking, context.confirmation.isFresh,
-            isConfirmed || context.now.monotonicNs >= deadlineNs
+            isConfirmed || context.now.monotonicNs >= deadlineNs || isCutOff(context)
         {
             open(context.now)
         }
+    }
+
+    /// Whether, after a stall, only members of other regions have not responded, and none of those
+    /// can be reached. Waiting would then delay local keys for nothing.
+    private func isCutOff(_ context: borrowing ShardContext) -> Bool {
+        guard context.routing.regions.areSeveral, round > 1 else { return false }
+        let (routing, confirmation) = (context.routing, context.confirmation)
+        return routing.epoch >= confirmation.newestEpoch
+            && routing.members.allSatisfy {
+                $0 == routing.node || confirmation.responders.contains($0)
+                    || routing.regions.isRemote($0) && !routing.canReach($0)
+            }
     }
 
     private mutating func open(_ now: Now) {

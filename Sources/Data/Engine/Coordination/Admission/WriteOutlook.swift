@@ -20,6 +20,7 @@ struct WriteOutlook {
     private var fallbacks: [NodeNumber] = []
     private let full: FullPeers
     private let hasReserve: Bool
+    private let regionShortfall: (count: Int, required: Int)?
 
     /// - Parameter size: the key's payload size before the write.
     init(
@@ -29,6 +30,8 @@ struct WriteOutlook {
         (self.request, self.needs, self.replicas) = (request, needs, replicas)
         unreached = context.routing.unreachedPlaces(of: replicas)
         full = context.fullPeers
+        regionShortfall = context.routing.regionShortfall(
+            of: replicas, isEach: request.consistency.isEach)
         hasReserve = context.routing.featureLevel >= .diskReserve
         guard !replicas.isHeldHere || Self.fitsHint(needs, size: size, context) else {
             return
@@ -75,7 +78,10 @@ struct WriteOutlook {
 
     /// Nil if enough nodes can be reached.
     var unreachableError: Reply? {
-        request.writeShortfall(replicas, unreached, fallbacks: fallbacks.count).map {
+        if let (count, required) = regionShortfall {
+            return CoordinationError.noRegionQuorum(count, of: required, .notDone)
+        }
+        return request.writeShortfall(replicas, unreached, fallbacks: fallbacks.count).map {
             CoordinationError.unreachable(
                 $0.stored, of: $0.required, arePrimaries: $0.kind == .primaries)
         }
@@ -103,5 +109,14 @@ struct WriteOutlook {
         var absent = unreached
         for place in nodes.compactMap(replicas.holderPlace(of:)) { absent.insert(place) }
         return request.writeShortfall(replicas, absent, fallbacks: fallbacks) == nil
+    }
+}
+
+extension Routing {
+    /// Whether the write needs a majority in each region, and one cannot be reached.
+    @inline(__always)
+    func lacksRegion(for request: Request, _ replicas: ReplicaSet) -> Bool {
+        replicas.remote != nil
+            && regionShortfall(of: replicas, isEach: request.consistency.isEach) != nil
     }
 }

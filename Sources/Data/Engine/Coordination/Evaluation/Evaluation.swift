@@ -98,6 +98,9 @@ enum Evaluator {
             if !request.hasOwnClock {
                 input.nowMs = evaluationMs(request.operation, &cached, as: shown, context.now)
             }
+            if context.feed.tracks, input.exists, request.operation.kind == .read {
+                context.noteRead(of: cached.key, lasting: (shown?.object ?? cached.object).lifetime)
+            }
             if request.mayStream, let handle = beginStreaming(request, input, &context) {
                 return .reply(handle, isFound: true)
             }
@@ -135,6 +138,10 @@ enum Evaluator {
     @inline(never)
     private static func mayMissWrites(_ request: Request, _ context: inout ShardContext) -> Bool {
         let replicas = context.routing.replicas(of: request.key)
+        // The write that makes this one redundant may not have reached the other regions.
+        if let remote = replicas.remote, request.consistency.isEach || remote.needsEachRegion {
+            return !context.routing.access(to: request.key).isLogged
+        }
         return request.locking != .granted && (replicas.holders > 1 || !replicas.isHeldHere)
             && !context.routing.access(to: request.key).isLogged
     }

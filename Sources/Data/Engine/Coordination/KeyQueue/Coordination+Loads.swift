@@ -52,7 +52,7 @@ extension Coordination {
         for id in queues.waitingLanes(of: queue).flatMap(queues.commands(in:)) {
             queues.update(id) { $0.consistency.timeoutMs += extraMs }
         }
-        let replicas = context.routing.replicas(of: key)
+        let replicas = context.routing.allReplicas(of: key)
         let fetch = FetchRequest(PeerKey(key), timeoutMs: extraMs)
         for node in replicas.nodes[..<replicas.holders]
         where node != context.routing.node && context.routing.canReach(node) {

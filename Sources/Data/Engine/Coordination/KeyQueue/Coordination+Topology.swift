@@ -31,6 +31,7 @@ extension Coordination {
         logs.interrupt(change, &queues, &replies, &context)
         if injected(.keepsOldReplicas), !change.isFlush { return }
         interruptWrites(change, &store, &context)
+        interruptRemoteWrites(change, &context)
         interruptReads(where: { change.concerns($0.replicas) }, &store, &context)
         interruptQueues(where: change.concerns, &store, &context)
     }

@@ -31,6 +31,7 @@ extension Coordination {
     /// Marks a command that needs its key's lock whatever other commands do.
     @inline(__always)
     static func markLocking(_ request: inout Request, _ context: inout ShardContext) {
+        if context.routing.regions.areSeveral { adaptToRegions(&request, &context) }
         if request.stableSinceNs != 0 { return requireMajorityIfStrict(&request, &context) }
         if let step = request.operation.transactionStep {
             request.usesReserve = step.usesReserve

@@ -103,9 +103,10 @@ extension Branch {
     ) -> Reply? {
         if let refusal = refusalByRecordSize(context) { return refusal }
         let (replicas, size) = (locks.replicas, staged.base.payloadSize)
-        guard hasWrites, !context.routing.unreachedPlaces(of: replicas).isEmpty else {
-            return nil
-        }
+        guard hasWrites,
+            !context.routing.unreachedPlaces(of: replicas).isEmpty
+                || context.routing.lacksRegion(for: request, replicas)
+        else { return nil }
         return WriteOutlook(request, needs, size: size, replicas, &context).unreachableError
     }
 

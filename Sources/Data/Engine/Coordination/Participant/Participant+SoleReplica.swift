@@ -17,7 +17,7 @@ extension Participant {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         let key = command.request.key
-        guard replicas.holders == 1, !lockService.keyLocks.contains(key),
+        guard replicas.isSole, !lockService.keyLocks.contains(key),
             command.request.mayBeForwarded, !branches.contains(key)
         else { return false }
         // No read round has an ID of this kind.
@@ -40,7 +40,7 @@ extension Participant {
         _ context: inout ShardContext
     ) -> CacheHandle? {
         let replicas = context.routing.replicas(of: key)
-        guard replicas.holders == 1, replicas.isServedHere, let index = branches.index(of: key, id),
+        guard replicas.isSole, replicas.isServedHere, let index = branches.index(of: key, id),
             store.isUndisturbed(key), let handle = store.peek(key),
             store.canCommit(branches[at: index].staged, to: handle, &context)
         else { return nil }

@@ -14,6 +14,7 @@ public struct Consistency: Sendable, Equatable {
     private struct Count: Equatable {
         private static let majority = Quorum.quorum.code
         private static let all = Quorum.all.code
+        fileprivate static let each = Quorum.each.code
 
         var code: UInt8
 
@@ -25,7 +26,7 @@ public struct Consistency: Sendable, Equatable {
 
         func of(_ replicas: Int) -> Int {
             guard code > Int8.max else { return Int(code) }
-            return code == Self.majority ? replicas / 2 + 1 : replicas
+            return code == Self.majority || code == Self.each ? replicas / 2 + 1 : replicas
         }
 
         mutating func replace(by quorum: Quorum?) {
@@ -34,6 +35,7 @@ public struct Consistency: Sendable, Equatable {
             case .one: code = 1
             case .quorum: code = Self.majority
             case .all: code = Self.all
+            case .each: code = Self.each
             case .default, nil: break
             }
         }
@@ -64,6 +66,9 @@ public struct Consistency: Sendable, Equatable {
     public var pr: Int { counts.pr.of(Int(n)) }
     public var pw: Int { counts.pw.of(Int(n)) }
     public var dw: Int { counts.dw.of(Int(n)) }
+
+    /// Whether a write needs a majority in every region.
+    @inline(__always) var isEach: Bool { counts.w.code == Count.each }
 
     /// The quorums as requested, unresolved.
     package var quorums: Quorums {
@@ -131,12 +136,33 @@ public struct Consistency: Sendable, Equatable {
         return result
     }
 
-    /// The form that is sent with a forwarded request. Symbolic counts are sent only if the two
-    /// replica sets differ in size, since older builds take them for `ALL`.
+    /// For a global key, which has `n` replicas in each region. A number that is a majority of `n`,
+    /// or part of quorums that overlap there, becomes at least a majority of all `replicas`.
+    func spanning(_ replicas: Int, eachRegionHaving n: Int) -> Consistency {
+        let overlaps = counts.r.of(n) + counts.w.of(n) > n
+        func raised(_ count: Count, overlapping other: Count? = nil) -> Count {
+            let isNeeded = other.map { overlaps && $0.quorum != .all } ?? false
+            guard 2 * count.of(replicas) <= replicas, isNeeded || 2 * count.of(n) > n else {
+                return count
+            }
+            return Count(code: Quorum.quorum.code)
+        }
+        var result = self
+        result.counts = (
+            raised(counts.r, overlapping: counts.w), raised(counts.w, overlapping: counts.r),
+            raised(counts.pr), raised(counts.pw), raised(counts.dw)
+        )
+        return result
+    }
+
+    /// The form that is sent with a forwarded request. Symbolic counts are sent only if the replica
+    /// sets may differ in size, since older builds take them for `ALL`.
     func forPeer(_ replicas: ReplicaSet, timeoutMs: UInt32) -> PeerConsistency {
         let isSettled = replicas.otherPrimaries == replicas.primaries
         func code(_ count: Count) -> UInt8 {
-            isSettled ? UInt8(clamping: count.of(replicas.primaries)) : count.code
+            guard replicas.remote == nil else { return count.code }
+            if isSettled { return UInt8(clamping: count.of(replicas.primaries)) }
+            return count.code == Count.each ? Quorum.quorum.code : count.code
         }
         return PeerConsistency(
             r: code(counts.r), w: code(counts.w), pr: code(counts.pr), pw: code(counts.pw),

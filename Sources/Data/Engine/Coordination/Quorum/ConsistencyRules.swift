@@ -31,6 +31,7 @@ public struct ConsistencyRules: Sendable {
     /// The most replicas that a partition has now.
     private let rowSize: Int
     private let isMoving: Bool
+    private let areRegional: Bool
 
     public init(settings: Consistency, topology: Topology) {
         self.settings = settings.among(topology.n)
@@ -42,7 +43,7 @@ public struct ConsistencyRules: Sendable {
         let fewest = table.partitioning.all.lazy.map { table.replicas(of: $0).count }.min()
         replicas = (fewest ?? 1)...max(topology.nMax, table.replicaCount)
         rowSize = table.replicaCount
-        isMoving = topology.isMoving
+        (isMoving, areRegional) = (topology.isMoving, topology.regions.areSeveral)
     }
 
     /// Whether quorums may differ between keys.
@@ -57,7 +58,7 @@ public struct ConsistencyRules: Sendable {
             usual = settings.replaced(by: quorums).among(policy.n ?? n)
         }
         if injected(.lowersQuorumsEarly) { return usual.replaced(by: wanted) }
-        if isMoving {
+        if isMoving, !areRegional {
             let former = formerKeyspaces.map {
                 settings.replaced(by: $0.quorums(of: key) ?? Quorums())
             }
@@ -74,13 +75,19 @@ public struct ConsistencyRules: Sendable {
             let quorums = resolve(wanted, for: key).quorums
             let count = max(tiers.counts.count(of: key), keyspaces.policy(of: key)?.n ?? n)
             for name in Quorums.Name.allCases {
-                let number = quorums[name]?.count(of: min(count, replicas.upperBound)) ?? 0
+                let number =
+                    quorums[name]?.count(of: min(areRegional ? n : count, replicas.upperBound))
+                    ?? 0
                 numbers[name] = .number(max(number, numbers[name]?.count(of: 0) ?? 0))
                 let isSame = symbolic[name] ?? quorums[name] == quorums[name]
                 symbolic[name] = isSame ? quorums[name] : numbers[name]
             }
         }
-        return isMoving || tiers.divide(replicas.upperBound) ? symbolic : numbers
+        guard areRegional else {
+            return isMoving || tiers.divide(replicas.upperBound) ? symbolic : numbers
+        }
+        if keys.contains(where: { resolve(wanted, for: $0).isEach }) { symbolic.w = .each }
+        return symbolic
     }
 
     /// A key of a transaction whose replicas store all its keys. Returns nil, without calling

@@ -117,7 +117,8 @@ extension Coordination {
         let second = WriteRound(
             quorum: quorum, replicas: first.replicas, recipients: recipients, key: first.key,
             record: record, deadlineNs: context.atLeastATick(first.deadlineNs), wantsReports: false,
-            order: first.order, replay: first.replay, usesReserve: first.usesReserve)
+            order: first.order, replay: first.replay, usesReserve: first.usesReserve,
+            needsEachRegion: first.needsEachRegion)
         let unreached = context.routing.unreachedPlaces(of: first.replicas)
         replicate(second, of: nil, unreached, &store, &context)
     }

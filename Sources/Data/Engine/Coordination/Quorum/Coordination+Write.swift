@@ -69,7 +69,7 @@ extension Coordination {
     ) {
         let bounded = command.request.consistency.bounded(by: replicas.primaries)
         // Only a round notices that a write has timed out, which `FailedWrites` must know.
-        if replicas.holders == 1, replicas.isHeldHere, !needs.consumes {
+        if replicas.isSole, replicas.isHeldHere, !needs.consumes {
             let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
             if isDurable { context.syncSoon() }
             var hold = Hold(batch: context.batches.open, isDurable: isDurable)
@@ -99,6 +99,9 @@ extension Coordination {
             replay: WriteRound.Replay(command, beside: writes.bytes),
             whole: ObjectPatch.isPatch(record) ? store.snapshotForHint(handle, context) : nil
         )
+        if let remote = replicas.remote {
+            round.needsEachRegion = command.request.consistency.isEach || remote.needsEachRegion
+        }
         round.isPartial = needs.isPartial || needs.consumes
         round.fitsHint = WriteOutlook.fitsHint(needs, size: size, context)
         round.usesReserve =
@@ -138,6 +141,7 @@ extension Coordination {
                 usesReserve: usesReserve)
             context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
         }
+        if replicas.remote != nil { sendToRegions(id, after: hold, &store, &context) }
         if injected(.countsOwnEarly), replicas.isHeldHere {
             noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
         }
@@ -163,6 +167,7 @@ extension Coordination {
         _ id: UInt64, by node: NodeNumber, isDurable: Bool, hasReported: Bool = false,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        if !remoteWrites.isEmpty, noteInRegions(id, isStored: true, by: node, &context) { return }
         let isPlain = !hasReported && node != context.routing.node
         updateWrite(id, &store, &context) { round in
             guard let place = round.place(of: node) else { return .none }
@@ -211,14 +216,14 @@ extension Coordination {
         writes.commandCount -= 1 + recipients.reads.count
         var outcome = outcome
         if injected(.acknowledgesAtDeadline), case .reject = outcome { outcome = .acknowledge }
+        if !remoteWrites.isEmpty,
+            waitsForRegions(id, recipients, isAcknowledged: outcome == .acknowledge, &context)
+        {
+            outcome = .none
+        }
         switch outcome {
         case .none: break
-        case .acknowledge:
-            respond(to: recipients.origin, recipients.reply, &context)
-            if case .probe = recipients.origin { wakeRetries(&context) }
-            for read in recipients.reads {
-                respond(to: read.command.request.origin, read.reply, &context)
-            }
+        case .acknowledge: acknowledge(recipients, &context)
         case .reject(let shortfall):
             noteFailedWrite(id, context.now)
             reject(recipients, shortfall, &context)
@@ -233,6 +238,15 @@ extension Coordination {
         } else {
             // A stalled replica must not fill the memory until its writes time out.
             keepHints(of: writes.remove(id), &context)
+        }
+    }
+
+    @inline(__always)
+    mutating func acknowledge(_ recipients: WriteRound.Recipients, _ context: inout ShardContext) {
+        respond(to: recipients.origin, recipients.reply, &context)
+        if case .probe = recipients.origin { wakeRetries(&context) }
+        for read in recipients.reads {
+            respond(to: read.command.request.origin, read.reply, &context)
         }
     }
 }

@@ -16,6 +16,7 @@ extension Coordination {
         _ id: UInt64, at node: NodeNumber, isNoReplica: Bool = false, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        if !remoteWrites.isEmpty, noteInRegions(id, isStored: false, by: node, &context) { return }
         // A late response.
         guard let round = writes.rounds[id], let place = round.place(of: node) else { return }
         guard isNoReplica, round.replicas.primaries..<round.replicas.holders ~= place else {
@@ -165,12 +166,18 @@ extension Coordination {
     }
 }
 
-extension WriteRound {
-    /// How this node remembers that `target` has missed the write.
-    fileprivate func hint(for target: NodeNumber) -> CoordinationNotice {
+extension CoordinationNotice {
+    /// How this node remembers that `target` has missed a write.
+    static func hint(of key: ObjectKey, record: [UInt8], for target: NodeNumber) -> Self {
         !ObjectPatch.isPatch(record)
             ? .keepHint(key, record: record, target: target, write: nil)
             : .missedWrite(key, target: target)
+    }
+}
+
+extension WriteRound {
+    fileprivate func hint(for target: NodeNumber) -> CoordinationNotice {
+        .hint(of: key, record: record, for: target)
     }
 
     /// What a fallback keeps for a failed place. It gets a large collection whole only if the

@@ -28,7 +28,7 @@ extension ReplicaService {
             return context.refuse(id, .epoch, link)
         }
         guard context.accepts(header, about: key) else { return context.refuse(id, .epoch, link) }
-        let replicas = context.routing.replicas(of: key)
+        let replicas = context.routing.allReplicas(of: key)
         // A node that is no primary answers from hints, unless the sender's topology makes it one.
         let isCopy =
             replicas.isHeldHere || replicas.isCompanionLeaving
@@ -125,7 +125,7 @@ extension ReplicaService {
             return context.refuse(id, .epoch, link)
         }
         guard target != context.routing.node,
-            context.routing.replicas(of: key).holderPlace(of: target) != nil
+            context.routing.allReplicas(of: key).holderPlace(of: target) != nil
         else { return context.refuse(id, .notReplica, link) }
         let receipt = HintTask.Receipt(
             token: token(for: .peerHint(link, id: id)), wantsDurability: wantsDurability,

@@ -54,6 +54,7 @@ struct ReplicaService: Sendable {
         if let refusal = store.merge(delta, into: handle, source, &context) {
             return context.refuse(id, PeerMessage.Refusal(refusal), link)
         }
+        context.noteArrival(of: store.withEntry(handle) { $0.key }, from: write.node)
         // The sender wants no response.
         guard id != 0 else { return }
         let isDurable = context.settings.acknowledgesDurable || write.wantsDurability

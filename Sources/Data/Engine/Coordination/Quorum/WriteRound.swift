@@ -65,6 +65,8 @@ struct WriteRound: InFlight {
     var isPartial = false
     var fitsHint = true
     var usesReserve = false
+    /// See `RemoteWrites.Wait`.
+    var needsEachRegion = false
     /// Other primaries that have acknowledged it with nothing to report.
     var plainAcknowledgements = 0
     var reports: [Report] = []

@@ -31,6 +31,9 @@ struct RunningExchange: Sendable {
     var stage = Stage.comparingSums
     /// Of the latest step that can time out.
     var requestID: UInt64 = 0
+    /// Set while it sends everything that differs both ways, and nothing was refused: the count of
+    /// corrupt records at its start. An unreadable record is not sent, so that must not change.
+    var completeUnlessCorrupt: UInt64?
 
     func grid(_ partitioning: Partitioning) -> SegmentGrid {
         SegmentGrid(partition: partition, partitioning: partitioning, scale: exchange.scale)
@@ -62,8 +65,23 @@ extension AntiEntropy {
             RunningExchange(
                 partition: pair.partition, peer: pair.peer, pair: index, startNs: nowNs,
                 source: source, exchange: exchange))
+        if source == nil, sendsAllDifferences(pair, context.routing) {
+            running[running.count - 1].completeUnlessCorrupt = context.counters.corruptRecords
+        }
         context.counters.exchanges += 1
         step(running.count - 1, &store, &context)
+    }
+
+    /// A key that is written more often than the WAN's delay is never equal in two regions. An
+    /// exchange that sends every difference both ways proves as much as finding them equal: both
+    /// hold all that either held at its start.
+    private func sendsAllDifferences(_ pair: ReplicaPair, _ routing: Routing) -> Bool {
+        guard routing.regions.areSeveral else { return false }
+        let isAwaited =
+            routing.transfer(of: pair.partition) != nil || routing.comparingSince != nil
+            || routing.unverified.contains(pair.partition)
+        return routing.regions.isRemote(pair.peer)
+            ? isAwaited || pair.hasDiffered : isAwaited && pair.hasDiffered
     }
 
     func exchange(awaiting id: UInt64) -> Int {
@@ -112,6 +130,9 @@ extension AntiEntropy {
             }
             switch outcome {
             case .same:
+                noteEqual(one.pair, asOf: one.startNs, &context)
+                end(index, dueNs: nil)
+            case .repaired where one.completeUnlessCorrupt == context.counters.corruptRecords:
                 noteEqual(one.pair, asOf: one.startNs, &context)
                 end(index, dueNs: nil)
             case .nothingToDrop: end(index, dueNs: nowNs + Self.restNs)
@@ -196,7 +217,8 @@ extension AntiEntropy {
             }
             read(index, rest, &store, &context)
         case (.sending(let rest), _):
-            guard case .handedOver = response.message else { return false }
+            guard case .handedOver(_, _, let refused) = response.message else { return false }
+            if !refused.isEmpty { running[index].completeUnlessCorrupt = nil }
             read(index, rest, &store, &context)
         case (.comparingSums, _), (.comparingKeys, _): return false
         case (.resting, _), (.reading, _), (.catchingUp, _):
@@ -264,6 +286,7 @@ extension AntiEntropy {
                 scale: grid.scale, salt: requests.nextID, &outbox, &context)
             var comparison: KeyComparison = pair.insists ? .insisting : .usual
             if injected(.trustsGuesses) { comparison = .usual }
+            if one.completeUnlessCorrupt != nil { comparison = .complete }
             if one.source != nil { comparison = .behind }
             let rest = KeyRange(from: read.to, to: range.to)
             _ = wait(index, .comparingKeys(own.records, rest: rest), for: one.peer, nowNs)

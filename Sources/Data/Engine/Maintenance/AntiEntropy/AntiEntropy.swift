@@ -258,7 +258,7 @@ struct AntiEntropy: MaintenanceJob {
             return pairs.all[index].dueNs = nowNs
         }
         // The lower node compares; the other does only if that fails to happen.
-        let periodNs = context.settings.antiEntropyPeriodNs
+        let periodNs = context.settings.antiEntropyPeriodNs * pair.periods
         let extraNs = context.routing.node < pair.peer ? 0 : periodNs / 2
         pairs.all[index].dueNs = nowNs + periodNs + extraNs - (periodNs >> 22) * pair.jitter
     }
@@ -297,6 +297,7 @@ struct AntiEntropy: MaintenanceJob {
         let nowNs = context.now.monotonicNs
         // It may have taken writes that no other replica has heard of.
         pairs.noteMissedWrites(of: node, nowNs)
+        pairs.noteLostCoordinator(node, context.routing, nowNs)
         for index in running.indices.reversed() where running[index].peer == node {
             end(index, dueNs: nowNs + Self.retryNs)
         }

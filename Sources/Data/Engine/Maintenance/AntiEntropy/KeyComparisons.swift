@@ -35,7 +35,7 @@ struct KeyComparisons: MaintenanceJob {
     /// In the order of arrival.
     private var reading: [Comparison] = []
     /// Objects on their way to requesters, with the responses that follow them.
-    private var sending = RequestTable<(PeerRequester, AntiEntropyResponse)>(.push)
+    private var sending = RequestTable<(PeerRequester, AntiEntropyResponse, KeyComparison)>(.push)
 
     mutating func serve(
         _ keys: KeyRangeDigests, of partition: PartitionID, _ requester: PeerRequester,
@@ -90,13 +90,19 @@ struct KeyComparisons: MaintenanceJob {
             one.requester, one.replicas.partition, one.keys.comparison
         )
         let mayBeBehind = context.confirmation.mayBeBehindPurge(partition)
-        // A purge relies on being sent everything that it lacks.
-        guard case .chunk(let records, let next) = outcome, !(requester.isPurge && mayBeBehind)
+        // A purge or a complete exchange relies on being sent everything that it lacks.
+        let (needsAll, corruptRecords) = (
+            requester.isPurge || mode == .complete, context.counters.corruptRecords
+        )
+        guard case .chunk(let records, let next) = outcome, !(needsAll && mayBeBehind)
         else { return requester.refuse(.unreadable, &context) }
         store.pay(for: records, of: scan, &context.pacer)
         let own = DigestedRecords(
             records.filter(by: one.share), in: one.digests.indices, scale: Int(one.keys.scale),
             salt: requester.id, &outbox, &context)
+        guard mode != .complete || corruptRecords == context.counters.corruptRecords else {
+            return requester.refuse(.unreadable, &context)
+        }
         let difference = one.digests.compare(with: own.digests, insists: mode != .usual)
         if !requester.isPurge {
             context.pacer.noteCompared(keys: own.records.count - difference.missed.count)
@@ -116,7 +122,7 @@ struct KeyComparisons: MaintenanceJob {
         let response = AntiEntropyResponse.wanted(wanted.map { UInt16($0) }, until: next)
         guard !entries.isEmpty else { return requester.respond(response, &context) }
         let id = sending.issue(
-            (requester, response), to: [requester.node], deadlineNs: one.deadlineNs)
+            (requester, response, mode), to: [requester.node], deadlineNs: one.deadlineNs)
         let work = AntiEntropy.charge(entries, of: partition, to: requester.node, &context)
         outbox.post(.antiEntropy(.sent(work, partition, to: requester.node)), &context)
         context.send(.handoff(id: id, entries: entries), to: requester.node, about: one.replicas)
@@ -126,11 +132,11 @@ struct KeyComparisons: MaintenanceJob {
         _ response: PeerResponse, _: inout ReplicaStore, _ context: inout ShardContext
     ) {
         // Late or duplicate.
-        guard let (requester, wanted) = sending.accept(response.id, from: response.node)?.pending
-        else { return }
-        guard case .handedOver = response.message else {
-            return requester.refuse(.overloaded, &context)
-        }
+        guard let entry = sending.accept(response.id, from: response.node) else { return }
+        let (requester, wanted, mode) = entry.pending
+        guard case .handedOver(_, _, let refused) = response.message,
+            refused.isEmpty || mode != .complete
+        else { return requester.refuse(.overloaded, &context) }
         requester.respond(wanted, &context)
     }
 

@@ -33,6 +33,8 @@ struct ReplicaPair: Sendable {
     /// Whether the last request was refused, or not answered.
     var isUnanswered = false
     var work = RepairWork()
+    /// How many anti-entropy periods may pass between two comparisons.
+    var periods: UInt64 = 1
     /// 0 for never since the start.
     private var equalNs: UInt64 = 0
     /// When the other one was last away, or hints for it were dropped.
@@ -70,6 +72,9 @@ struct ReplicaPair: Sendable {
 
     /// Only what a replica seems to have missed is sent, and a wrong guess must not last.
     var insists: Bool { tries >= Self.guessesMax }
+
+    /// Whether the last exchange has ended with a difference.
+    var hasDiffered: Bool { tries > 0 }
 
     /// Whether so many exchanges have failed that this node's tree may be wrong and needs a scrub.
     var suspectsTree: Bool { tries % Self.suspicionTries == Self.guessesMax + 1 }
@@ -132,7 +137,7 @@ struct ReplicaPair: Sendable {
     ///
     /// - Parameter obstacle: what keeps both from being compared now.
     func shown(obstacle: RepairObstacle?, periodNs: UInt64, _ nowNs: UInt64) -> RepairPair {
-        let isLate = !isVerified || equalNs + Self.periodsMax * periodNs < nowNs
+        let isLate = !isVerified || equalNs + Self.periodsMax * periods * periodNs < nowNs
         let reason: RepairObstacle? =
             if let obstacle {
                 obstacle

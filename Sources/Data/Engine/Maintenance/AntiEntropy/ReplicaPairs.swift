@@ -8,6 +8,9 @@ struct ReplicaPairs: Sendable {
     /// After a node was away, its partitions are compared within this time.
     private static let hurryNs: UInt64 = 5_000_000_000
 
+    /// See `periods(of:with:_:)`.
+    private static let remotePeriods: UInt64 = 16
+
     /// Ascending by partition.
     var all: [ReplicaPair] = []
     /// The nodes that understand Merkle tree requests. Looked up, never iterated.
@@ -77,6 +80,31 @@ struct ReplicaPairs: Sendable {
         }
     }
 
+    /// A coordinator has gone, and has left no hints for the writes that it had yet to send to
+    /// other regions. Its own region's replicas have them.
+    mutating func noteLostCoordinator(_ node: NodeNumber, _ routing: Routing, _ nowNs: UInt64) {
+        guard routing.regions.areSeveral else { return }
+        for index in all.indices where routing.holders(of: all[index].partition).contains(node) {
+            hurry(index, nowNs)
+        }
+    }
+
+    /// Only the first replicas of two regions compare in every period. The other pairs across the
+    /// WAN would find the same differences, so they compare rarely, or when something asks for it.
+    private static func periods(
+        of partition: PartitionID, with peer: NodeNumber, _ routing: Routing
+    )
+        -> UInt64
+    {
+        func isFirst(_ node: NodeNumber) -> Bool {
+            let region = routing.regions.region(of: node)
+            return routing.holders(of: partition).first { routing.regions.region(of: $0) == region }
+                == node
+        }
+        guard routing.regions.isRemote(peer) else { return 1 }
+        return isFirst(routing.node) && isFirst(peer) ? 1 : remotePeriods
+    }
+
     /// Makes each pair due within a new period.
     mutating func spread(overNs periodNs: UInt64, _ nowNs: UInt64) {
         for index in all.indices {
@@ -115,6 +143,10 @@ struct ReplicaPairs: Sendable {
                     expedite(partition, nowNs)
                 }
             }
+        }
+        for index in all.indices {
+            all[index].periods = Self.periods(
+                of: all[index].partition, with: all[index].peer, routing)
         }
         return moved
     }

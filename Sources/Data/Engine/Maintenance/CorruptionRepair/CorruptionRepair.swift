@@ -156,7 +156,7 @@ struct CorruptionRepair: MaintenanceJob {
             timedOut.removeAll { $0 == key }
             store.abandonClients(awaitingRepairOf: key, &context)
         }
-        let replicas = context.routing.replicas(of: key)
+        let replicas = context.routing.allReplicas(of: key)
         let others = replicas.nodes[..<replicas.primaries].filter {
             $0 != context.routing.node && !context.routing.isLost($0)
         }

@@ -160,8 +160,8 @@ struct ExpiryEvents: MaintenanceJob {
     }
 
     private static func reachesMajority(_ routing: Routing) -> Bool {
-        2 * routing.members.count { $0 == routing.node || routing.canReach($0) }
-            > routing.presentCount
+        let near = routing.members.filter { !routing.regions.isRemote($0) && !routing.isLost($0) }
+        return 2 * near.count { $0 == routing.node || routing.canReach($0) } > near.count
     }
 
     /// Nil if the replica has refused the request.
@@ -197,7 +197,7 @@ struct ExpiryEvents: MaintenanceJob {
     private mutating func postpone(_ check: Check, _ context: inout ShardContext) {
         var check = check
         if !exchange(&check.hasInvalidated, with: true) {
-            context.emit(KeyChange(key: check.key, events: []), after: .none)
+            emit([], of: check.key, &context)
         }
         postponed.append((check, context.now.monotonicNs + Self.retryNs))
     }
@@ -211,6 +211,11 @@ struct ExpiryEvents: MaintenanceJob {
         let isRetracted = store.expiries.undecided.remove(check.copy.expiry) == nil
         guard !isRetracted, isConfirmed || !check.hasInvalidated else { return }
         let events = isConfirmed ? context.feed.wanted([.expired]) : []
-        context.emit(KeyChange(key: check.key, events: events), after: .none)
+        emit(events, of: check.key, &context)
+    }
+
+    private func emit(_ events: [KeyEvent], of key: ObjectKey, _ context: inout ShardContext) {
+        context.emit(
+            KeyChange(key: key, events: events, isRegional: context.isLocal(key)), after: .none)
     }
 }

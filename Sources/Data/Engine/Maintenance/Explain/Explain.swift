@@ -67,7 +67,7 @@ struct Explain: MaintenanceJob {
         _ key: ObjectKey, token: UInt64, timeoutMs: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        let replicas = context.routing.replicas(of: key)
+        let replicas = context.routing.allReplicas(of: key)
         let (primaries, routing) = (replicas.nodes[..<replicas.primaries], context.routing)
         var inquiry = Inquiry(
             token: token, copies: primaries.map { (node: $0, copy: nil) }, holders: routing.holders)

@@ -35,7 +35,7 @@ struct IncomingHandoff: InFlight {
         -> [NodeNumber]
     {
         guard isHint else { return sources.count < ReplicaStore.fetchesMax ? [node] : [] }
-        let replicas = context.routing.replicas(of: key)
+        let replicas = context.routing.allReplicas(of: key)
         return replicas.nodes[..<replicas.holders].filter {
             $0 != context.routing.node && !context.routing.isLost($0) && !sources.contains($0)
         }
@@ -123,7 +123,7 @@ struct HandoffReceiver: MaintenanceJob {
             }
             let entry = handoff.entries[handoff.next]
             let key = ObjectKey(entry.key)
-            guard context.routing.replicas(of: key).isStoredHere else {
+            guard context.routing.allReplicas(of: key).isStoredHere else {
                 handoff.refuse(.notReplica)
                 continue
             }
@@ -179,6 +179,7 @@ struct HandoffReceiver: MaintenanceJob {
                 continue
             }
             if handoff.isHint { context.counters.hintsTaken += 1 }
+            context.noteArrival(of: key, from: handoff.node)
             handoff.batch = max(handoff.batch, store.batch(of: handle))
             (handoff.next, handoff.sources) = (handoff.next + 1, [])
         }

@@ -80,7 +80,10 @@ struct HintDelivery: Sendable {
             return routing.canReach(target) ? target : nil
         }
         let present = replicas.nodes[..<replicas.primaries].filter { !routing.isLost($0) }
-        return present == [routing.node] ? routing.node : present.first { routing.canReach($0) }
+        guard present != [routing.node] else { return routing.node }
+        let region = routing.regions.region(of: target)
+        return present.first { routing.canReach($0) && routing.regions.region(of: $0) == region }
+            ?? present.first { routing.canReach($0) }
     }
 
     /// Groups a chunk by destination, since keys with another n have other replicas. Records whose

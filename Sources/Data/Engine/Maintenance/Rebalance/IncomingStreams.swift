@@ -175,7 +175,10 @@ struct IncomingStreams: Sendable {
             !routing.isLost($0) && routing.depth(of: partition, with: $0) == depth
         }
         guard stream.failures < sources.count else { return streams[index].next = nil }
-        let reachable = sources.filter(routing.canReach)
+        var reachable = sources.filter(routing.canReach)
+        // The WAN is used once each source in this region has failed.
+        let near = reachable.filter { !routing.regions.isRemote($0) }
+        if stream.failures < near.count { reachable = near }
         guard !reachable.isEmpty, context.mayWorkInBackground(orWakeAt: &wakeNs) else { return }
         let node = reachable[stream.turn % reachable.count]
         let id = requests.issue(partition, to: [node], deadlineNs: nowNs + AntiEntropy.timeoutNs)

@@ -165,7 +165,9 @@ struct PurgeRound: Sendable {
     }
 
     private func members(_ routing: Routing) -> [NodeNumber] {
-        var members = routing.members.filter { $0 != routing.node }
+        var members = routing.members.filter {
+            $0 != routing.node && !routing.regions.witnesses.contains($0)
+        }
         if injected(.purgesBeforeHints) {
             members.removeAll { replicas.holderPlace(of: $0) == nil }
         }

@@ -63,7 +63,7 @@ struct PurgeCatchUp: MaintenanceJob {
         let id = fetches.issue(fetch, to: [fetch.asked], deadlineNs: fetch.deadlineNs)
         let message = FetchRequest(PeerKey(fetch.key), timeoutMs: Self.timeoutMs).message(id: id)
         context.pacer.spend(Pacer.recordCost)
-        context.send(message, to: fetch.asked, about: context.routing.replicas(of: fetch.key))
+        context.send(message, to: fetch.asked, about: context.routing.allReplicas(of: fetch.key))
     }
 
     mutating func receive(
@@ -84,7 +84,7 @@ struct PurgeCatchUp: MaintenanceJob {
         } else if fetch.sources.count > 1 {
             fetch.sources.removeFirst()
         } else if isUnreadable {
-            let replicas = context.routing.replicas(of: fetch.key)
+            let replicas = context.routing.allReplicas(of: fetch.key)
             fetch.witnesses = replicas.nodes[..<replicas.primaries].filter {
                 $0 != response.node && $0 != context.routing.node && context.routing.canReach($0)
             }

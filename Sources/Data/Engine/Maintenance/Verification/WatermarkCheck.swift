@@ -76,8 +76,13 @@ struct WatermarkCheck: Sendable {
             lag = isWidest ? .behind(source) : .unknown
         } else {
             let awaited = routing.unverified.awaited(partition, among: others)
+            // A purge involves every region, so one replica's report from this one is enough.
+            let knowsRegion = heard.contains { !routing.regions.isRemote($0) }
             let isWaiting =
-                unheard.contains { routing.canReach($0) || awaited.contains($0) }
+                unheard.contains {
+                    routing.canReach($0) && !(knowsRegion && routing.regions.isRemote($0))
+                        || awaited.contains($0)
+                }
                 || isStarting && !others.isEmpty && unheard.count == others.count
             lag = isWaiting && (isUnverified || !wasEmpty) ? .unknown : nil
         }

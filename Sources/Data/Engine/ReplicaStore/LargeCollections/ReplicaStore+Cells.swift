@@ -69,7 +69,7 @@ extension ReplicaStore {
         }
         // A cell takes at least two bytes for its lengths.
         if changes.size + 2 * changes.count > context.settings.recordSizeMax, case .event = change,
-            context.routing.replicas(of: key).holders > 1
+            !context.routing.allReplicas(of: key).isSole
         {
             return nil
         }

@@ -11,10 +11,10 @@ internal import MartletReplication
 ///
 /// Places below `primaries` are the primaries, which form the quorums. While the partition moves, a
 /// companion follows, which is written to but not read. Places from `holders` on are the fallbacks,
-/// in order.
+/// in order. For a local key they are all in one region.
 final class ReplicaSet: Sendable {
     /// One write never needs more fallbacks than it can have primaries.
-    private static let fallbacksMax = PlaceSet.placesMax / 2
+    static let fallbacksMax = PlaceSet.placesMax / 2
 
     /// Under the partitioning at that time. Use `positions` across a split.
     let partition: PartitionID
@@ -28,7 +28,7 @@ final class ReplicaSet: Sendable {
     let nodes: [NodeNumber]
     /// This node's place as a coordinator; nil if it has none.
     let own: Int?
-    /// Whether this node is a primary or the companion.
+    /// Whether this node is a primary, the companion or a remote replica.
     let isStoredHere: Bool
     /// See `UnverifiedPartitions`.
     let isUnverified: Bool
@@ -36,6 +36,10 @@ final class ReplicaSet: Sendable {
     let absentFromOther: PlaceSet?
     /// Whether the companion is leaving. If it disowns the keys, it knows that nobody reads there.
     let isCompanionLeaving: Bool
+    /// Nil in a cluster of one region, and in the sets of whole partitions.
+    let remote: RemoteReplicas?
+    /// Whether the keys have no other replica in any region.
+    let isSole: Bool
     /// Reads ask no fallback from this place on.
     private let readableEnd: Int
 
@@ -44,23 +48,33 @@ final class ReplicaSet: Sendable {
     ///     there are would walk the whole ring, for each partition in each epoch.
     ///   - count: of the partition's replicas, so many keep the keys; the others are their first
     ///     fallbacks.
-    init(
+    convenience init(
         of partition: PartitionID, in table: PlacementTable, over placedCount: Int = .max,
         _ transfer: Transfer? = nil, primaries count: Int = .max, by view: PlacementView,
         for node: NodeNumber, isUnverified: Bool = false
     ) {
-        self.partition = partition
-        positions = table.partitioning.positions(of: partition)
-        self.isUnverified = isUnverified
-        self.view = view
         let row = Array(table.replicas(of: partition).prefix(count))
-        let companion = transfer?.companion
         let later = table.replicas(of: partition).dropFirst(count)
         let wanted = min(Self.fallbacksMax, placedCount - row.count - later.count)
         let fallbacks = (later + table.fallbacks(of: partition, count: wanted))
             .prefix(Self.fallbacksMax)
+        self.init(
+            of: partition, in: table.partitioning, primaries: row, fallbacks: Array(fallbacks),
+            transfer, remote: nil, by: view, for: node, isUnverified: isUnverified)
+    }
+
+    init(
+        of partition: PartitionID, in partitioning: Partitioning, primaries row: [NodeNumber],
+        fallbacks: [NodeNumber], _ transfer: Transfer?, remote: RemoteReplicas?,
+        by view: PlacementView, for node: NodeNumber, isUnverified: Bool
+    ) {
+        (self.partition, self.view, self.remote) = (partition, view, remote)
+        positions = partitioning.positions(of: partition)
+        self.isUnverified = isUnverified
+        let companion = transfer?.companion
         primaries = row.count
         holders = row.count + (companion == nil ? 0 : 1)
+        isSole = holders == 1 && remote?.nodes.isEmpty != false
         nodes = row + [companion].compactMap(\.self) + fallbacks.filter { $0 != companion }
         var absent = PlaceSet()
         if let place = transfer?.counterpart.flatMap({ row.firstIndex(of: $0) }) {
@@ -71,7 +85,8 @@ final class ReplicaSet: Sendable {
         readableEnd = min(
             nodes.count, holders + min(primaries, PlaceSet.placesMax - holders))
         let place = nodes[..<readableEnd].firstIndex(of: node)
-        isStoredHere = node == companion || row.contains(node)
+        isStoredHere =
+            node == companion || row.contains(node) || remote?.nodes.contains(node) == true
         own = node == companion ? nil : place
     }
 

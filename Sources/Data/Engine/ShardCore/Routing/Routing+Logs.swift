@@ -14,6 +14,13 @@ extension Routing {
         return (wasLogged, wasLogged != isLogged)
     }
 
+    /// The epoch since which a change of modes or scopes waits for replicas to be found equal.
+    var comparingSince: UInt64? {
+        let modes = linearizable.change.flatMap { $0.stage == .comparing ? $0.since : nil }
+        let scopes = regions.scopeChange.flatMap { $0.stage == .comparing ? $0.since : nil }
+        return modes.map { max($0, scopes ?? 0) } ?? scopes
+    }
+
     /// Whether this node may have forgotten promises and entries of the partition's log.
     func doubtsLog(of partition: PartitionID) -> Bool {
         if injected(.countsRestoredReplica) { return false }

@@ -15,6 +15,7 @@ struct Routing: Sendable {
     private(set) var featureLevel: FeatureLevel
     private(set) var keyspaces: Keyspaces
     private(set) var linearizable: Linearizable
+    private(set) var regions: RegionMap
     /// Ascending.
     private(set) var members: [NodeNumber]
     /// See `Topology.departed`. Looked up and never iterated.
@@ -37,8 +38,10 @@ struct Routing: Sendable {
     private var splitEpoch: UInt64
     /// By partition. Built lazily, since finding fallbacks takes microseconds.
     private var sets: [ReplicaSet?]
-    /// The sets of keys with fewer replicas. Looked up and never iterated.
+    /// The sets of keys with fewer replicas, or with a scope. Looked up and never iterated.
     private var narrowSets: [NarrowKeys: ReplicaSet] = [:]
+    /// Whether keys of one partition may have different sets.
+    private var dependsOnKey = false
     /// Changed directly only in ways that leave `UnverifiedPartitions.withholds` as it is.
     var unverified = UnverifiedPartitions()
     /// Members that were declared lost. Ascending.
@@ -54,6 +57,7 @@ struct Routing: Sendable {
         flushStamp = Timestamp(rawValue: topology.flushStamp)
         featureLevel = topology.featureLevel
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
+        regions = RegionMap(node: node, topology)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
@@ -68,16 +72,15 @@ struct Routing: Sendable {
         findShares()
     }
 
-    /// The keys of a partition with this replication factor now, and next.
-    private struct NarrowKeys: Hashable {
-        let partition: PartitionID
-        let count: Int
-        let next: Int
+    private enum NarrowKeys: Hashable {
+        /// The keys of a partition with this replication factor now, and next.
+        case tier(PartitionID, count: Int, next: Int)
+        case scope(PartitionID, RegionMap.Reach)
     }
 
     private mutating func findShares() {
         isTiered = tiers.divide(table.replicaCount)
-        narrowSets = [:]
+        (dependsOnKey, narrowSets) = (isTiered || regions.areSeveral, [:])
         let stored = tiers.stored
         sharesByPlace =
             stored.least < table.replicaCount ? (0..<table.replicaCount).map(stored.share) : []
@@ -202,6 +205,7 @@ struct Routing: Sendable {
         flushStamp = stamp
         featureLevel = topology.featureLevel
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
+        regions = RegionMap(node: node, topology)
         (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
@@ -243,8 +247,25 @@ struct Routing: Sendable {
         return found
     }
 
+    /// The replicas that form the key's quorums when this node coordinates it.
     @inline(__always)
     mutating func replicas(of key: ObjectKey) -> ReplicaSet {
+        dependsOnKey ? ownReplicas(of: key) : replicas(of: partition(of: key))
+    }
+
+    @inline(never)
+    private mutating func ownReplicas(of key: ObjectKey) -> ReplicaSet {
+        guard regions.areSeveral else { return allReplicas(of: key) }
+        let (partition, reach) = (partition(of: key), regions.reach(of: key))
+        if let known = narrowSets[.scope(partition, reach)] { return known }
+        let found = makeSet(partition, within: reach)
+        narrowSets[.scope(partition, reach)] = found
+        return found
+    }
+
+    /// Those of all regions, for maintenance and for serving other coordinators.
+    @inline(__always)
+    mutating func allReplicas(of key: ObjectKey) -> ReplicaSet {
         isTiered
             ? narrowReplicas(of: key.bytes, in: partition(of: key))
             : replicas(of: partition(of: key))
@@ -262,11 +283,10 @@ struct Routing: Sendable {
 
     private mutating func narrowReplicas(of key: [UInt8], in partition: PartitionID) -> ReplicaSet {
         let count = tiers.counts.count(of: key)
-        let keys = NarrowKeys(
-            partition: partition, count: count, next: tiers.next?.count(of: key) ?? count)
+        let next = tiers.next?.count(of: key) ?? count
+        let keys = NarrowKeys.tier(partition, count: count, next: next)
         if let known = narrowSets[keys] { return known }
-        let found = makeSet(
-            keys.partition, holding(of: keys.partition).replicas(count, next: keys.next))
+        let found = makeSet(partition, holding(of: partition).replicas(count, next: next))
         narrowSets[keys] = found
         return found
     }
@@ -274,9 +294,32 @@ struct Routing: Sendable {
     private func makeSet(_ partition: PartitionID, _ replicas: Holding.Replicas) -> ReplicaSet {
         ReplicaSet(
             of: partition, in: table, over: placedCount, replicas.transfer,
-            primaries: replicas.primaries.count,
-            by: PlacementView(epoch: epoch, fence: fences[partition.index]), for: node,
+            primaries: replicas.primaries.count, by: view(of: partition), for: node,
             isUnverified: unverified.withholds(partition))
+    }
+
+    private func makeSet(_ partition: PartitionID, within reach: RegionMap.Reach) -> ReplicaSet {
+        let all = holding(of: partition).replicas
+        var reach = reach
+        if !all.primaries.contains(where: { regions.region(of: $0) == reach.region }) {
+            reach.region = nil
+        }
+        func isInside(_ node: NodeNumber) -> Bool {
+            reach.region.map { $0 == regions.region(of: node) } ?? true
+        }
+        let row = all.primaries.filter(isInside)
+        let spare = members.count { isInside($0) && !regions.witnesses.contains($0) } - row.count
+        let fallbacks = table.fallbacks(
+            of: partition, count: min(ReplicaSet.fallbacksMax, spare), where: isInside)
+        return ReplicaSet(
+            of: partition, in: partitioning, primaries: row, fallbacks: fallbacks,
+            all.transfer?.verifier.map(isInside) == true ? all.transfer : nil,
+            remote: RemoteReplicas(row: all.primaries, all.transfer, reach, regions),
+            by: view(of: partition), for: node, isUnverified: unverified.withholds(partition))
+    }
+
+    private func view(of partition: PartitionID) -> PlacementView {
+        PlacementView(epoch: epoch, fence: fences[partition.index])
     }
 
     private func holding(of partition: PartitionID) -> Holding {
@@ -481,6 +524,12 @@ struct Routing: Sendable {
             unreached.insert(place)
         }
         return unreached
+    }
+
+    /// The first region in which no majority can be reached, if a write needs one in each.
+    func regionShortfall(of replicas: ReplicaSet, isEach: Bool) -> (count: Int, required: Int)? {
+        guard let remote = replicas.remote, isEach || remote.needsEachRegion else { return nil }
+        return remote.shortfall { $0 == node || canReach($0) }
     }
 
     /// The places of the fallbacks that a read can ask.

@@ -8,6 +8,9 @@ public struct KeyChange: Sendable {
     public var events: [KeyEvent]
     /// The number of the request, if a client of this node has made it.
     public var client: UInt64?
+    /// Whether it is only for the nodes with this one's home region. Every region finds it by
+    /// itself.
+    public var isRegional = false
 }
 
 /// What the cluster wants to know about changes.

@@ -1,0 +1,78 @@
+internal import MartletEssentials
+internal import MartletRecords
+
+/// Writes on their way to other regions.
+///
+/// A write's `WriteRound` ends at local latency. Its entry here has the same ID, and lives until
+/// every remote replica has acknowledged it or has been given a hint. Only `w=EACH` makes the
+/// client wait for it.
+struct RemoteWrites: Sendable {
+    /// A write that needs a majority in every region.
+    struct Wait: Sendable {
+        let deadlineNs: UInt64
+        /// The holders, local and remote, that have not responded, and those that have stored it.
+        var pending: [NodeNumber]
+        var stored: [NodeNumber] = []
+        /// Set once the local quorum is reached.
+        var recipients: WriteRound.Recipients?
+    }
+
+    struct Entry: Sendable {
+        let key: ObjectKey
+        let record: [UInt8]
+        let replicas: ReplicaSet
+        let sentNs: UInt64
+        /// The remote replicas that have not responded.
+        var pending: [NodeNumber]
+        var wait: Wait?
+    }
+
+    /// Many times any round trip. A replica that is slower gets its writes as hints.
+    static let timeoutMs: UInt32 = 4000
+
+    /// By the ID of the write's round. Looked up, never iterated.
+    private var entries: [UInt64: Entry] = [:]
+    /// The IDs in the order of sending. The first has an entry; later ones may have ended.
+    private var order = FIFO<UInt64>()
+    /// The IDs of the entries that have a `wait`; some may have lost it since.
+    var waiting: [UInt64] = []
+    /// The size of all records.
+    private(set) var bytes = 0
+    /// Commands whose reply waits for other regions.
+    var commandCount = 0
+
+    @inline(__always) var isEmpty: Bool { order.isEmpty }
+    /// Includes those that have ended behind an older one, so that it bounds the memory.
+    var count: Int { order.count }
+    var oldestID: UInt64? { order.first }
+
+    /// In the order of sending. Visits every entry.
+    var all: [(id: UInt64, entry: Entry)] {
+        var (ids, all) = (order, [(id: UInt64, entry: Entry)]())
+        while let id = ids.popFirst() {
+            if let entry = entries[id] { all.append((id, entry)) }
+        }
+        return all
+    }
+
+    subscript(id: UInt64) -> Entry? { entries[id] }
+
+    mutating func insert(_ entry: Entry, id: UInt64) {
+        bytes += entry.record.count
+        if entry.wait != nil { waiting.append(id) }
+        order.append(id)
+        invariant(entries.updateValue(entry, forKey: id) == nil, "a write was sent twice")
+    }
+
+    /// Changes an entry, and removes it if that leaves nothing to wait for.
+    @discardableResult
+    mutating func update<Result>(_ id: UInt64, _ change: (inout Entry) -> Result) -> Result? {
+        guard let index = entries.index(forKey: id) else { return nil }
+        let result = change(&entries.values[index])
+        if entries.values[index].pending.isEmpty, entries.values[index].wait == nil {
+            bytes -= entries.remove(at: index).value.record.count
+            while let first = order.first, entries[first] == nil { _ = order.popFirst() }
+        }
+        return result
+    }
+}
