@@ -26,6 +26,9 @@ extension Martlet {
         /// Whether commands go to the nodes that hold their keys. If not, they go to `nodes` only,
         /// which hand them on: for clients behind a load balancer or a tunnel.
         public var followsRing = true
+        /// The region whose nodes get the commands while it can be reached. Without one, that is
+        /// the region of the first of `nodes` to respond.
+        public var region: String?
         /// Encrypts the connections, and verifies the nodes' certificates.
         public var tls: TLS?
         /// Makes what stands between each connection and its socket, instead of `tls`.
@@ -72,7 +75,7 @@ extension Martlet {
             pool.exclusiveConnectionsPerNode = transactionsPerNode
             pool.isolatesReads = isolatesReads
             pool.greeting = greeting
-            pool.followsRing = followsRing
+            (pool.followsRing, pool.region) = (followsRing, region)
             pool.wantsPushes = true
             pool.balancing = balancing
             pool.checkNs = keepAlive.clampedNs

@@ -45,7 +45,9 @@ extension BackupRun {
         guard let first = nodes.first else { throw Failure("no member is ready") }
         isUnderWay = true
         let members = JSON.array(nodes.map(JSON.integer))
-        let cut = carryOut([(first, ["step": "cut", "members": members])], stopsAtFailure: false)
+        var cutOrder: JSON = ["step": "cut", "members": members]
+        if let region { cutOrder = ["step": "cut", "members": members, "region": .string(region)] }
+        let cut = carryOut([(first, cutOrder)], stopsAtFailure: false)
         try Self.require(cut)
         let id = cut[0]["cut"] ?? .null
         let reports = try perform([

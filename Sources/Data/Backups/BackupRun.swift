@@ -27,6 +27,8 @@ public struct BackupRun {
     let cluster: String
     let transport: any BackupTransport
     var nodes: [Int]
+    /// Set if `nodes` are the members of this region, and a backup needs no others.
+    public var region: String?
     /// Whether members have accepted a first order of this run.
     var isUnderWay = false
 

@@ -126,3 +126,8 @@ public struct Glob: Sendable, Equatable {
         return set
     }
 }
+
+extension Glob {
+    /// What every match begins with.
+    public var literalPrefix: [UInt8] { Array(pattern.prefix { !"*?[\\".utf8.contains($0) }) }
+}

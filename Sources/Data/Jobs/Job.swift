@@ -38,7 +38,8 @@ final class Job {
 
     init(id: String, _ spec: JobSpec, _ service: PageService) {
         (self.id, self.spec, self.service) = (id, spec, service)
-        schedule = RangeSchedule(service.host.topology.partitioning)
+        schedule = RangeSchedule(
+            service.host.topology.partitioning, coordinator: service.host.number)
         (startNs, progressNs) = (service.host.now.monotonicNs, service.host.now.monotonicNs)
     }
 

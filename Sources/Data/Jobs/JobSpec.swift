@@ -198,7 +198,7 @@ public struct JobSpec: Sendable {
     public var maps: Bool { if case .mapReduce = kind { true } else { false } }
 
     /// What all selected keys begin with. Other keyspaces' replicas are not needed.
-    var prefix: [UInt8] { Array(match?.pattern.prefix { !"*?[\\".utf8.contains($0) } ?? []) }
+    var prefix: [UInt8] { match?.literalPrefix ?? [] }
 
     /// The filters on which all replicas agree.
     func selects(_ key: ObjectKey) -> Bool {

@@ -59,15 +59,20 @@ final class PageRun {
     /// Each replica asks the one after it first, which spreads the checks like the pages.
     private func chooseReplicas() {
         guard !spec.isFast else { return }
+        let partition = host.topology.partitioning.partition(of: request.positions.lowerBound)
+        let local = host.topology.localReplicas(of: partition, for: host.number)
         var quorums = host.rules.quorumsOfScan(
-            service.settings.consistency, holding, prefix: spec.prefix)
+            service.settings.consistency, holding, local: local, prefix: spec.prefix,
+            in: spec.database)
         let row = Array(holding.row)
         let own = row.firstIndex(of: host.number) ?? 0
-        let others = (row[own...].dropFirst() + row[..<own]).filter(host.canReach)
+        let reachable = (row[own...].dropFirst() + row[..<own]).filter(host.canReach)
+        let others = reachable.filter(local.contains) + reachable.filter { !local.contains($0) }
+        let isLocal = local.count < row.count && quorums.allSatisfy { $0.nodes == local }
         let nodes = others.filter { !service.isSlow($0) } + others.filter(service.isSlow)
         // Followers apply a log's writes after they are acknowledged. A first primary that has just
         // returned does not lead yet, so every replica that is not slow is asked too.
-        if host.topology.linearizable.isUsed,
+        if host.topology.linearizable.isUsed, !isLocal,
             let leader = row.first(where: { $0 == host.number || others.contains($0) })
         {
             quorums.insert(ScanQuorum(needed: 1, of: [leader]), at: 0)

@@ -41,8 +41,11 @@ struct RangeSchedule: Sendable {
     private var epoch: UInt64?
     private var samples: [[UInt8]] = []
     private var lastSerial = 0
+    private let coordinator: NodeNumber?
 
-    init(_ partitioning: Partitioning) {
+    /// - Parameter coordinator: only replicas of its home region run the job; nil for all.
+    init(_ partitioning: Partitioning, coordinator: NodeNumber? = nil) {
+        self.coordinator = coordinator
         ranges = partitioning.all.map(partitioning.positions(of:))
         isWaiting = Array(repeating: true, count: ranges.count)
     }
@@ -131,8 +134,10 @@ struct RangeSchedule: Sendable {
     private mutating func enqueue(_ range: Int, _ topology: Topology) {
         guard let start = ranges[range]?.lowerBound else { fatalError("the range is done") }
         isWaiting[range] = true
-        let holding = topology.holding(of: topology.partitioning.partition(of: start))
-        for node in holding.row
+        let partition = topology.partitioning.partition(of: start)
+        let holding = topology.holding(of: partition)
+        let local = coordinator.map { topology.localReplicas(of: partition, for: $0) }
+        for node in local ?? Array(holding.row)
         where holding.share(readAt: node).map({ samples.allSatisfy($0.contains) }) ?? true {
             if let index = index(of: node) { runners[index].queue.append(range) }
         }

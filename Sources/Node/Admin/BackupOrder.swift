@@ -17,7 +17,7 @@ internal import MartletEssentials
 /// From feature level 4 on the directory may be in S3, and `"step"` names a step of a `BackupRun`:
 ///
 ///     {"step": "prepare", "name"}                     checks the folder, and flushes memtables
-///     {"step": "cut", "members"}                      has these members pin their files
+///     {"step": "cut", "members", "region"}            has these members pin their files
 ///     {"step": "upload", "name", "cut", "members"}    stores the pinned files
 ///     {"step": "commit", "cut"}                       makes the backup exist
 ///     {"step": "restore", "name", "prefix", "database", "replace"}    all four are optional
@@ -34,7 +34,7 @@ public struct BackupOrder: Sendable, Equatable {
         case list
         case listOwn
         case prepare(name: String)
-        case cut(members: [Int])
+        case cut(members: [Int], region: String? = nil)
         case upload(name: String, cut: Int, members: [Int])
         case commit(cut: Int)
         case restore(Selection)
@@ -104,7 +104,8 @@ public struct BackupOrder: Sendable, Equatable {
         let hasMembers = !members.isEmpty && members.allSatisfy { 1...Int(UInt16.max) ~= $0 }
         switch (json["step"]?.string, name, try number("cut", in: json)) {
         case ("prepare", let name?, _): return .prepare(name: name)
-        case ("cut", _, _) where hasMembers: return .cut(members: members)
+        case ("cut", _, _) where hasMembers:
+            return .cut(members: members, region: json["region"]?.string)
         case ("upload", let name?, let cut?) where hasMembers:
             return .upload(name: name, cut: cut, members: members)
         case ("commit", _, let cut?): return .commit(cut: cut)

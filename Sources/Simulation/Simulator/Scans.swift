@@ -66,7 +66,7 @@ struct Scans {
         for (number, shard) in shards.enumerated() {
             let led = shard.topology.partitioning.all.filter {
                 shard.topology.partitioning.shard(of: $0, among: shards.count) == number
-                    && shard.topology.placement.isLed(
+                    && shard.topology.isLed(
                         $0, by: cluster[index].number, canReach: shard.plane.canReach)
             }
             count.add(shard.plane.vnodes.count(led, nowMs: cluster.now(index).wallMs))

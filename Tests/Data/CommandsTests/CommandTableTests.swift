@@ -119,11 +119,11 @@ import Testing
         let spec = try #require(CommandTable.all.first { $0.name == name })
         // A container's own reply lists its subcommands, and Redis has more of them.
         let names = spec.subcommands.isEmpty ? [name] : spec.subcommands.map(\.name)
-        // Added or changed after 7.0.
+        // Added or changed after 7.0, or unknown to Redis.
         let newer = [
             "client|setinfo", "client|no-touch", "cluster|myshardid", "zrank", "zrevrank", "wait",
             "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "command|getkeys",
-            "command|getkeysandflags",
+            "command|getkeysandflags", "cluster|regionslots",
         ]
         let ownSubcommands = ["unblock", "tracking", "trackinginfo", "caching", "getredir"].map {
             "client|" + $0

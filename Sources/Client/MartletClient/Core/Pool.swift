@@ -18,6 +18,7 @@ struct Pool: Sendable {
         var greeting: [[UInt8]] = []
         /// Whether the slot table is asked for at all; without it calls go to the seeds.
         var followsRing = true
+        var region: String?
         /// Whether nodes are to tell when it has changed, and when they shut down.
         var wantsPushes = false
         /// How old the table may get where none does.
@@ -411,7 +412,8 @@ struct Pool: Sendable {
         }
         guard let index = able.randomElement(using: &random) else { return }
         (askedNs, isOutdated) = (scope.nowNs, false)
-        ask(["CLUSTER", "SLOTS"], .slotTable, over: index, &scope)
+        let words = settings.region.map { ["CLUSTER", "REGIONSLOTS", $0] } ?? ["CLUSTER", "SLOTS"]
+        ask(words, .slotTable, over: index, &scope)
     }
 
     /// Sends a command of the client's own.

@@ -91,6 +91,11 @@ enum ClusterSpecs {
                     complexity: "O(N) where N is the total number of Cluster nodes",
                     summary: "Returns a list of all TCP links to and from peer nodes in cluster"),
                 CommandSpec(
+                    "cluster|regionslots", arity: 3, group: .cluster, since: "7.2.0",
+                    flags: [.stale], categories: [.slow], tips: ["nondeterministic_output"],
+                    complexity: "O(N) where N is the total number of Cluster nodes",
+                    summary: "Returns the slot map of the named region, if that can be reached."),
+                CommandSpec(
                     "cluster|myshardid", arity: 2, group: .cluster,
                     since: "7.2.0",
                     flags: [.stale],
@@ -145,6 +150,7 @@ private let clusterHelp =
 
 extension CommandID {
     public static let clusterSlots = CommandID(named: "cluster|slots")
+    public static let clusterRegionSlots = CommandID(named: "cluster|regionslots")
     public static let clusterShards = CommandID(named: "cluster|shards")
     public static let clusterNodes = CommandID(named: "cluster|nodes")
     public static let clusterInfo = CommandID(named: "cluster|info")

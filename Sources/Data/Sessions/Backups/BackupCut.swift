@@ -30,13 +30,16 @@ public final class BackupCut {
     /// - Parameter cut: is not used for any other attempt.
     /// - Parameter pausesOthers: whether the other reachable members hold their writes too. Their
     ///   transactions would otherwise fail the attempt, but so does one that does not respond.
+    /// - Parameter region: the only one that takes part; nil for all.
     public static func make(
-        _ cut: UInt64, of members: [NodeNumber], pausesOthers: Bool, from desk: ClientDesk,
+        _ cut: UInt64, of members: [NodeNumber], in region: String? = nil, pausesOthers: Bool,
+        from desk: ClientDesk,
         done: @escaping (Outcome) -> Void
     ) {
         let topology = desk.host.topology
-        if let reason = refusal(of: members, topology) { return done(.refused(reason)) }
-        let paused = topology.activeMembers.map(\.number).filter {
+        if let reason = refusal(of: members, in: region, topology) { return done(.refused(reason)) }
+        let candidates = topology.activeMembers.filter { $0.region == region ?? $0.region }
+        let paused = candidates.map(\.number).filter {
             members.contains($0) || pausesOthers && desk.host.canReach($0)
         }
         let request = CutRequest(
@@ -44,8 +47,11 @@ public final class BackupCut {
         BackupCut(request, desk, done).send()
     }
 
-    /// A majority of each key's replicas has every write that a majority has acknowledged.
-    private static func refusal(of members: [NodeNumber], _ topology: Topology) -> String? {
+    /// A majority of each key's replicas has every write that a majority has acknowledged. Local
+    /// keys need one in each region.
+    private static func refusal(of members: [NodeNumber], in region: String?, _ topology: Topology)
+        -> String?
+    {
         guard topology.featureLevel >= .consistentBackups else {
             return FeatureLevel.consistentBackups.refusal(
                 of: "a backup of one instant", at: topology.featureLevel)
@@ -54,10 +60,15 @@ public final class BackupCut {
         guard !members.isEmpty, present.count == members.count, present.isSubset(of: active) else {
             return "the members have changed"
         }
+        if let region, topology.regions[region]?.state != .serving {
+            return "region \(region) does not serve data"
+        }
+        let regions = region.map { [$0] } ?? topology.regions.all.map(\.name)
         let counts = topology.tiers.counts.levels + (topology.tiers.next?.levels ?? [])
         for partition in topology.partitioning.all {
-            for count in counts {
-                let replicas = topology.placement.replicas(of: partition).prefix(count)
+            let row = topology.placement.replicas(of: partition)
+            let groups = regions.map { name in row.filter { topology.member($0)?.region == name } }
+            for replicas in groups.flatMap({ group in counts.map { Array(group.prefix($0)) } }) {
                 let absent = replicas.filter { active.contains($0) && !present.contains($0) }
                 guard !absent.isEmpty, 2 * replicas.count(where: present.contains) <= replicas.count
                 else { continue }

@@ -19,7 +19,7 @@ public final class ChangeFeed {
     private var interest = FeedInterest.none
     private var tracksHere = false
     private var trackingNodes: [NodeNumber] = []
-    private var batch: [FeedRequest.Change] = []
+    private var batch: [(change: FeedRequest.Change, isRegional: Bool)] = []
     private var batchBytes = 0
     /// The loops to notify of new invalidations.
     private var loopsToWake: [Int] = []
@@ -48,7 +48,7 @@ public final class ChangeFeed {
             events: change.events.map { Array($0.name.utf8) })
         deliver(item, on: interest.events, by: change.client)
         guard !trackingNodes.isEmpty || !item.events.isEmpty else { return }
-        batch.append(item)
+        batch.append((item, change.isRegional))
         batchBytes += item.key.count + 16 * item.events.count + 64
         if batchBytes >= Self.batchBytesMax { sendBatch() }
     }
@@ -109,8 +109,21 @@ public final class ChangeFeed {
         guard !batch.isEmpty else { return }
         let changes = exchange(&batch, with: [])
         batchBytes = 0
-        let others = desk.host.topology.members.map(\.number).filter { $0 != desk.host.number }
-        guard !others.isEmpty else { return }
+        let (topology, own) = (desk.host.topology, desk.host.number)
+        let others = topology.members.map(\.number).filter { $0 != own }
+        guard changes.contains(where: \.isRegional) else {
+            return send(changes.map(\.change), to: others)
+        }
+        let home = topology.homeRegion(of: own)
+        let near = others.filter { topology.homeRegion(of: $0) == home }
+        send(changes.map(\.change), to: near)
+        send(
+            changes.filter { !$0.isRegional }.map(\.change),
+            to: others.filter { !near.contains($0) })
+    }
+
+    private func send(_ changes: [FeedRequest.Change], to others: [NodeNumber]) {
+        guard !changes.isEmpty, !others.isEmpty else { return }
         let withEvents = changes.filter { !$0.events.isEmpty }
         let all = trackingNodes.isEmpty ? [] : FeedRequest.changes(interest.events, changes).words
         let some = FeedRequest.changes(interest.events, withEvents).words

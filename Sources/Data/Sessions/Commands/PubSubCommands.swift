@@ -40,7 +40,7 @@ struct PubSubCommands: CommandHandler {
 
     // MARK: Publishing
 
-    /// Replies once every reachable node has the message, or has had the time to say so.
+    /// Replies once every reachable node of this region has the message, or has timed out.
     private func publish(_ arguments: [[UInt8]], _ kind: ChannelSpec.Kind) {
         guard accepts(arguments, names: arguments[1...1]) else { return }
         let channel = Subscription(kind: kind, name: arguments[1])
@@ -48,7 +48,7 @@ struct PubSubCommands: CommandHandler {
             ChannelMessage(channel: channel, payload: arguments[2]))
         let sequence = session.deferReply(bytes: channel.name.count + arguments[2].count)
         let own = desk.serve(request)
-        desk.askMembers(request.words) { members in
+        desk.askMembers(request.words, otherRegions: .notified) { members in
             guard !members.isOverloaded else {
                 let reason =
                     "too much waits to be sent to a node, whose subscribers miss the message"

@@ -52,12 +52,29 @@ extension ClientDesk {
             send: { host.send($0, to: node) }, done: done)
     }
 
+    /// What a request to all members does about those of other regions.
+    public enum OtherRegions {
+        case awaited
+        /// They get the request if it can be sent, and their responses are ignored.
+        case notified
+        case skipped
+    }
+
     /// Sends a request to every other reachable member, and waits for `request-timeout-ms`.
-    public func askMembers(_ words: [[UInt8]], done: @escaping (MemberReplies) -> Void) {
+    public func askMembers(
+        _ words: [[UInt8]], otherRegions: OtherRegions = .awaited,
+        done: @escaping (MemberReplies) -> Void
+    ) {
         let timeoutMs = UInt64(configuration.requestTimeoutMs)
         var (result, missing) = (MemberReplies(), 0)
-        for node in host.topology.members.lazy.map(\.number)
-        where node != host.number && host.canReach(node) {
+        let region = host.topology.member(host.number)?.region
+        for member in host.topology.members
+        where member.number != host.number && host.canReach(member.number) {
+            let node = member.number
+            guard otherRegions == .awaited || member.region == region else {
+                if otherRegions == .notified { _ = host.send(calls.unanswered(words), to: node) }
+                continue
+            }
             let isSent = call(node, words, timeoutMs: timeoutMs) { reply in
                 if let reply { result.replies.append(reply) } else { result.isComplete = false }
                 missing -= 1

@@ -38,6 +38,12 @@ public final class PeerCalls {
         return true
     }
 
+    /// A request whose response will be ignored.
+    func unanswered(_ arguments: [[UInt8]]) -> PeerMessage {
+        lastID += 1
+        return .execute(id: lastID, arguments: arguments)
+    }
+
     public func answered(_ id: UInt64, _ bytes: [UInt8], by node: NodeNumber) {
         guard calls[id]?.node == node else { return }
         var parser = ReplyParser()

@@ -134,7 +134,7 @@ public final class KeyReader {
 
     /// Whether this node speaks for the partition's keys.
     public func leads(_ partition: PartitionID) -> Bool {
-        host.topology.placement.isLed(partition, by: host.number) { host.canReach($0) }
+        host.topology.isLed(partition, by: host.number) { host.canReach($0) }
     }
 
     // MARK: What this node holds
@@ -169,7 +169,9 @@ public final class KeyReader {
         }
         let partition = host.topology.partitioning.partition(ofSlot: query.slot)
         let holding = host.topology.holding(of: partition)
-        let replicas = holding.row.filter { holding.share(readAt: $0) == nil }
+        let replicas = host.topology.localReplicas(of: partition, for: host.number).filter {
+            holding.share(readAt: $0) == nil
+        }
         if replicas.contains(host.number) {
             query.run(on: host, bytesMax: desk.configuration.clientOutputBytesMax, answer)
         } else if isForwarded {
@@ -209,7 +211,8 @@ public final class KeyReader {
     }
 
     private func askMembers(_ own: KeyCount, _ done: @escaping (KeyCount) -> Void) {
-        let others = host.topology.members.map(\.number).filter {
+        let home = host.topology.homeRegion(of: host.number).name
+        let others = host.topology.members.filter { $0.region == home }.map(\.number).filter {
             $0 != host.number && host.canReach($0)
         }
         var round = CountRound(own: own, others: others)

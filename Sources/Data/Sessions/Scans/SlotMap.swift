@@ -17,7 +17,7 @@ struct SlotMap {
         var masters: Set<NodeNumber> = []
         var own: [ClosedRange<Position>] = []
         for partition in topology.partitioning.all {
-            let replicas = topology.placement.replicas(of: partition)
+            let replicas = topology.localReplicas(of: partition, for: host.number)
             let reachable = replicas.first { $0 == host.number || host.canReach($0) }
             guard let master = reachable ?? replicas.first else { continue }
             masters.insert(master)

@@ -126,7 +126,8 @@ extension ScriptExecution {
         else { return .reply(own) }
         let startNs = desk.loop.now.monotonicNs
         return .query { [desk] done in
-            desk.askMembers(ChannelRequest.receivers(channel).words) { [weak self] members in
+            let words = ChannelRequest.receivers(channel).words
+            desk.askMembers(words, otherRegions: .skipped) { [weak self] members in
                 let count = Reply.integer(PubSubCommands.sum(members.replies + [own]))
                 self?.receiverCounts?[channel] = count
                 if !members.isComplete { self?.receiverCounts = nil }

@@ -185,7 +185,7 @@ final class ScriptTransaction {
         var missing = batch.count
         for request in batch.map(ChannelRequest.publish) {
             _ = desk.serve(request)
-            desk.askMembers(request.words) { [self] _ in
+            desk.askMembers(request.words, otherRegions: .notified) { [self] _ in
                 missing -= 1
                 guard missing == 0 else { return }
                 guard rest.count > batch.count else { return done() }

@@ -17,7 +17,7 @@ struct LeaseRenewal: Sendable {
         var bytes: [UInt8] = []
         id.encode(into: &bytes)
         bytes.appendLittleEndian(ms)
-        desk.askMembers([Self.word, bytes]) { _ in }
+        desk.askMembers([Self.word, bytes], otherRegions: .notified) { _ in }
         apply(on: desk.node)
     }
 

@@ -34,7 +34,7 @@ extension BackupTask {
         try services.database.flush()
     }
 
-    func cut(_ members: [Int]) throws(StorageError) {
+    func cut(_ members: [Int], in region: String?) throws(StorageError) {
         let numbers = members.map { NodeNumber(rawValue: UInt16($0)) }
         var (random, reason) = (SeededRandom.fromSystem(), "")
         for attempt in 0..<Self.cutsMax {
@@ -43,7 +43,8 @@ extension BackupTask {
             let (id, latch) = (random.next() >> 12 + 1, Latch<BackupCut.Outcome>())
             services.onDesk(0) {
                 BackupCut.make(
-                    id, of: numbers, pausesOthers: attempt % 2 == 0, from: $0, done: latch.open)
+                    id, of: numbers, in: region, pausesOthers: attempt % 2 == 0, from: $0,
+                    done: latch.open)
             }
             switch latch.wait(timeoutMs: Self.cutTimeoutMs)
                 ?? .failed("the event loop does not respond")

@@ -38,7 +38,7 @@ final class BackupTask {
         case .prepare(let name):
             try requireLevel(for: "a backup of one instant")
             return try prepare(name)
-        case .cut(let members): return try cut(members)
+        case .cut(let members, let region): return try cut(members, in: region)
         case .upload(let name, let cut, let members):
             return try upload(name, cut: cut, members: members)
         case .commit(let cut): return try commit(cut)

@@ -16,6 +16,9 @@ struct ClusterCommands: NodeCommandHandler {
 
     static let handlers: Handlers = [
         .clusterSlots: { group, _ in group.answer(group.fetchMap().slotsReply) },
+        .clusterRegionSlots: {
+            $0.answer($0.view(of: String(decoding: $1[2], as: UTF8.self)).slotsReply)
+        },
         .clusterShards: { group, _ in group.answer(group.fetchMap().shardsReply) },
         .clusterNodes: { group, _ in group.answer(.verbatim(Array(group.fetchMap().nodesText.utf8)))
         },
@@ -80,7 +83,9 @@ struct ClusterCommands: NodeCommandHandler {
 }
 
 extension NodeCommandHandler {
-    var view: ClusterView {
+    var view: ClusterView { view(of: nil) }
+
+    func view(of region: String?) -> ClusterView {
         // The client of a Unix socket, which has port 0, is on this machine.
         let local = SocketAddress(info.localAddress).flatMap { $0.port == 0 ? nil : $0.host }
         let configuration = node.configuration.current
@@ -90,7 +95,7 @@ extension NodeCommandHandler {
                 == true
         let view = ClusterView(
             node.addresses.current(desk.host.topology), own: desk.host.number,
-            ownHost: local ?? "127.0.0.1", prefersOwnHost: isDerived,
+            ownHost: local ?? "127.0.0.1", prefersOwnHost: isDerived, region: region,
             isReachable: { desk.host.canReach($0) })
         return desk.configuration.isClusterMode ? view.ofMasters : view
     }

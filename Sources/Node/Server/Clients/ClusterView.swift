@@ -37,12 +37,24 @@ struct ClusterView {
     ///   - ownHost: where the client has reached this node.
     ///   - prefersOwnHost: whether this node listens on a wildcard without `advertise`. As long as
     ///     it is the only member, each client is then given the host that it has used.
+    ///   - region: the one to show instead of this node's home region, if it serves and this node
+    ///     reaches it. Clients see one region: they would ask each master that they know for a part
+    ///     of a scan, and wait for each in a WAN outage.
     init(
         _ topology: Topology, own: NodeNumber, ownHost: String, prefersOwnHost: Bool = false,
-        isReachable: (NodeNumber) -> Bool
+        region: String? = nil, isReachable: (NodeNumber) -> Bool
     ) {
         epoch = topology.epoch
-        nodes = topology.members.map { member in
+        let preferred = topology.members.first {
+            $0.region == region && !$0.isWitness && topology.regions[$0.region]?.state == .serving
+                && ($0.number == own || isReachable($0.number))
+        }
+        let viewer = preferred?.number ?? own
+        let home = topology.homeRegion(of: viewer).name
+        let shown = topology.members.filter {
+            $0.number == own || $0.region == home && !$0.isWitness
+        }
+        nodes = shown.map { member in
             let isOwn = member.number == own
             let peer = SocketAddress(member.peerAddress)
             let address = SocketAddress(member.clientAddress)?
@@ -54,7 +66,7 @@ struct ClusterView {
                 peerPort: peer?.port ?? 0, isOwn: isOwn,
                 isReachable: isOwn || isReachable(member.number))
         }
-        ranges = Self.ranges(topology, nodes)
+        ranges = Self.ranges(topology, nodes, for: viewer)
     }
 
     /// The identifier under which clients know a node: they expect 40 hexadecimal digits, so the 32
@@ -64,11 +76,18 @@ struct ClusterView {
         return digits + digits.prefix(8)
     }
 
-    private static func ranges(_ topology: Topology, _ nodes: [ShownMember]) -> [Range] {
+    private static func ranges(_ topology: Topology, _ nodes: [ShownMember], for viewer: NodeNumber)
+        -> [Range]
+    {
+        let indices = Dictionary(uniqueKeysWithValues: zip(nodes.map(\.number), nodes.indices))
         var ranges: [Range] = []
         for partition in topology.partitioning.all {
-            let places = topology.placement.replicas(of: partition)
-                .compactMap { topology.index(of: $0) }
+            var places = topology.localReplicas(of: partition, for: viewer).compactMap {
+                indices[$0]
+            }
+            // The region that had its replicas was lost. Any node forwards.
+            if places.isEmpty { places = nodes.indices.filter { nodes[$0].isOwn } }
+            guard !places.isEmpty else { continue }
             // Clients would wait for one that is down, and choose it as well as any other.
             let reachable = places.filter { nodes[$0].isReachable }
             let replicas = reachable.isEmpty ? places : reachable

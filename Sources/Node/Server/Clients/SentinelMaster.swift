@@ -11,11 +11,12 @@ internal import MartletSettings
 struct SentinelMaster {
     private var announced: ClusterView.ShownMember?
 
-    /// The first reachable member that is neither leaving nor shutting down.
+    /// The first reachable member of the home region that is neither leaving nor shutting down.
     static func current(_ desk: ClientDesk) -> NodeNumber {
         let host = desk.host
+        let home = host.topology.homeRegion(of: host.number).name
         return host.topology.members.first { member in
-            !member.isLeaving
+            !member.isLeaving && member.region == home && !member.isWitness
                 && (member.number == host.number ? !desk.isDraining : host.canReach(member.number))
         }?.number ?? host.number
     }

@@ -6,12 +6,15 @@ internal import MartletPlatform
 final class BackupMembers: BackupTransport {
     private static let consistentLevel = 4
 
+    private let region: String?
     private var status = JSON.null
     private var clients: [(number: Int, client: AdminClient)] = []
     private var progress = BackupProgress()
 
     /// - Parameter awaitsMoves: without a common instant, a moving partition may be in no part.
-    init(_ client: AdminClient, awaitsMoves: Bool) throws(Failure) {
+    /// - Parameter region: the only one whose members take part; nil for all.
+    init(_ client: AdminClient, awaitsMoves: Bool, region: String? = nil) throws(Failure) {
+        self.region = region
         while true {
             status = try AdminClient.parse(client.get("/v1/status"))
             // A plan that waits for an admin may do so for days.
@@ -22,7 +25,8 @@ final class BackupMembers: BackupTransport {
             progress.say("waiting for rebalancing to finish (see 'martletctl transfers')")
             SystemClock.sleep(ms: 1000)
         }
-        for member in status["members"]?.elements ?? []
+        if let region, members.isEmpty { throw .failed("no member is in region '\(region)'") }
+        for member in members
         where member["liveness"] != "lost"
             && !(canCut && member["reachable"] == false && member["self"] != true)
         {
@@ -41,12 +45,18 @@ final class BackupMembers: BackupTransport {
         }
     }
 
+    private var members: [JSON] {
+        (status["members"]?.elements ?? []).filter {
+            region == nil || $0["region"]?.string == region
+        }
+    }
+
     /// Whether the cluster makes backups of one instant.
     var canCut: Bool { status["cluster"]?["feature_level"]?.integer ?? 0 >= Self.consistentLevel }
 
     /// Reachable or not.
     var all: [Int] {
-        (status["members"]?.elements ?? []).filter { $0["liveness"] != "lost" }.compactMap {
+        members.filter { $0["liveness"] != "lost" }.compactMap {
             $0["number"]?.integer
         }
     }
@@ -62,6 +72,7 @@ final class BackupMembers: BackupTransport {
         }
         var run = BackupRun(
             directory, cluster: status["cluster"]?["id"]?.string ?? "", nodes: nodes, self)
+        run.region = region
         do { return try body(&run) } catch { throw .failed(error.reason) }
     }
 

@@ -14,6 +14,7 @@ extension Subcommand {
 
               backup DIRECTORY             make a backup
                 --keep COUNT               … and remove all but the newest complete ones
+                --region NAME              … of one region's replicas, without pausing the others
               backup --list DIRECTORY      list the backups
               backup --check DIRECTORY     verify the newest, as a restore would
                 --name NAME                … or an older one
@@ -27,7 +28,8 @@ extension Subcommand {
             """,
         run: { invocation throws(Failure) in
             let (words, asJSON) = (try BackupWords(invocation), invocation.wantsJSON)
-            let members = try BackupMembers(invocation.client, awaitsMoves: words.task == .make)
+            let members = try BackupMembers(
+                invocation.client, awaitsMoves: words.task == .make, region: words.region)
             return try members.run(in: words.directory) { run throws(BackupRun.Failure) in
                 switch words.task {
                 case .make:
@@ -65,6 +67,7 @@ struct BackupWords {
     private(set) var directory = ""
     private(set) var keep: Int?
     private(set) var name: String?
+    private(set) var region: String?
 
     init(_ invocation: CommandInvocation) throws(Failure) {
         var words = invocation.words[...]
@@ -76,6 +79,7 @@ struct BackupWords {
             case "--prune": (task, tasks) = (.prune, tasks + 1)
             case "--stop": (task, tasks) = (.stop, tasks + 1)
             case "--name": name = try Self.value(of: word, &words)
+            case "--region": region = try Self.value(of: word, &words)
             case "--keep":
                 let text = try Self.value(of: word, &words)
                 guard let count = Int(text), count > 0 else {

@@ -1,5 +1,5 @@
 public import MartletCommands
-internal import MartletEssentials
+public import MartletEssentials
 internal import MartletInjection
 public import MartletMembership
 public import MartletPlacement
@@ -31,7 +31,9 @@ public struct ConsistencyRules: Sendable {
     /// The most replicas that a partition has now.
     private let rowSize: Int
     private let isMoving: Bool
-    private let areRegional: Bool
+    /// Nil in a cluster of one region.
+    private let scopes: ScopeRules?
+    private var areRegional: Bool { scopes != nil }
 
     public init(settings: Consistency, topology: Topology) {
         self.settings = settings.among(topology.n)
@@ -43,7 +45,8 @@ public struct ConsistencyRules: Sendable {
         let fewest = table.partitioning.all.lazy.map { table.replicas(of: $0).count }.min()
         replicas = (fewest ?? 1)...max(topology.nMax, table.replicaCount)
         rowSize = table.replicaCount
-        (isMoving, areRegional) = (topology.isMoving, topology.regions.areSeveral)
+        isMoving = topology.isMoving
+        scopes = topology.regions.areSeveral ? ScopeRules(topology) : nil
     }
 
     /// Whether quorums may differ between keys.
@@ -126,6 +129,36 @@ public struct ConsistencyRules: Sendable {
         return needed.indices.filter { needed[$0] > 0 }.map {
             ScanQuorum(needed: needed[$0], of: Array(holding.row.prefix($0)))
         }
+    }
+
+    /// The same in a cluster of any number of regions: only global keys need remote replicas.
+    ///
+    /// - Parameter local: the partition's replicas in the coordinator's home region.
+    /// - Parameter database: nil for all.
+    public func quorumsOfScan(
+        _ wanted: ConsistencyOverride, _ holding: Holding, local: [NodeNumber], prefix: [UInt8],
+        in database: Database?
+    ) -> [ScanQuorum] {
+        guard let scopes else { return quorumsOfScan(wanted, holding, prefix: prefix) }
+        var (near, all) = (0, 0)
+        for key in samples(beginningWith: prefix) {
+            let consistency = resolve(wanted, for: key)
+            for database in database.map({ [$0] }) ?? Database.allCases {
+                if scopes.access(to: key, in: database).0 == .local {
+                    let numbers = consistency.bounded(by: local.count)
+                    near = max(near, numbers.r, numbers.pr)
+                } else {
+                    let count = holding.row.count
+                    let numbers = consistency.spanning(count, eachRegionHaving: n).bounded(
+                        by: count)
+                    all = max(all, numbers.r, numbers.pr)
+                }
+            }
+        }
+        return [
+            ScanQuorum(needed: near, of: local), ScanQuorum(needed: all, of: Array(holding.row)),
+        ]
+        .filter { $0.needed > 0 }
     }
 
     /// The fewest replicas that hold a write which was acknowledged under `wanted`, for any key.

@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletMembership
 public import MartletPlacement
 public import MartletRESP
 
@@ -34,12 +35,12 @@ public struct CountRound: Sendable {
     }
 }
 
-extension PlacementTable {
-    /// Whether `node` counts the partition's keys: it is the first replica that it can reach, which
-    /// cluster clients know as the master.
+extension Topology {
+    /// Whether `node` counts the partition's keys: it is the first replica of its region that it
+    /// can reach, which cluster clients know as the master.
     public func isLed(
         _ partition: PartitionID, by node: NodeNumber, canReach: (NodeNumber) -> Bool
     ) -> Bool {
-        replicas(of: partition).first { $0 == node || canReach($0) } == node
+        localReplicas(of: partition, for: node).first { $0 == node || canReach($0) } == node
     }
 }

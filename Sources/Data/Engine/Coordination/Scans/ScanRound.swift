@@ -50,11 +50,16 @@ public struct ScanRound: Sendable {
         _ scan: PageScan, _ wanted: ConsistencyOverride, _ rules: ConsistencyRules, own: NodeNumber,
         _ topology: Topology, canReach: (NodeNumber) -> Bool
     ) {
-        let holding = topology.holding(
-            of: topology.partitioning.partition(of: scan.positions.lowerBound))
-        let nodes =
-            holding.row.filter { $0 == own } + holding.row.filter { $0 != own && canReach($0) }
-        self.init(scan, rules.quorumsOfScan(wanted, holding), asking: nodes, own: own)
+        let partition = topology.partitioning.partition(of: scan.positions.lowerBound)
+        let holding = topology.holding(of: partition)
+        let local = topology.localReplicas(of: partition, for: own)
+        let row = local + holding.row.filter { !local.contains($0) }
+        let nodes = row.filter { $0 == own } + row.filter { $0 != own && canReach($0) }
+        // A pattern lets a scan of local keys do without other regions.
+        let prefix = topology.regions.areSeveral ? scan.match?.literalPrefix ?? [] : []
+        let quorums = rules.quorumsOfScan(
+            wanted, holding, local: local, prefix: prefix, in: scan.database)
+        self.init(scan, quorums, asking: nodes, own: own)
         for node in nodes { shares[node] = holding.share(readAt: node) }
     }
 
