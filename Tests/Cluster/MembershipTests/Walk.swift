@@ -22,7 +22,7 @@ struct Walk {
     }
 
     private static func replicasAsked(by topology: Topology) -> Int {
-        min(topology.nMax, topology.members.count { $0.isStaying })
+        min(topology.nMax, topology.capacities.count)
     }
 
     /// What comes next where everybody is as far as can be, but for one.

@@ -38,6 +38,32 @@ import Testing
         }
     }
 
+    @Test func `clients see one region, and the one they prefer while it is reachable`() throws {
+        var topology = Topology.founded(
+            by: description(1), clusterID: UniqueID(high: 0, low: 9), n: 3, partitions: 64,
+            featureLevel: .regions)
+        for index in 2...6 as ClosedRange<UInt64> {
+            var member = description(index)
+            if index > 3 { member.site.region = "us" }
+            topology = try topology.applying(.join(member), clusterIsEmpty: true)
+        }
+        topology = try topology.applying(
+            .region(.add("us", defaultScope: .local)), clusterIsEmpty: true)
+        func replicas(at own: UInt16, preferring region: String?, isCut: Bool = false)
+            -> Set<UInt16>
+        {
+            let view = ClusterView(
+                topology, own: NodeNumber(rawValue: own), ownHost: "", region: region
+            ) { !isCut || ($0.rawValue > 3) == (own > 3) }
+            return Set(view.ranges.flatMap(\.replicas).map { view.nodes[$0].number.rawValue })
+        }
+        #expect(view(topology, own: 5).nodes.map(\.number.rawValue) == [4, 5, 6])
+        #expect(replicas(at: 1, preferring: nil) == [1, 2, 3])
+        #expect(replicas(at: 1, preferring: "us") == [4, 5, 6])
+        #expect(replicas(at: 1, preferring: "us", isCut: true) == [1, 2, 3])
+        #expect(replicas(at: 4, preferring: "unknown") == [4, 5, 6])
+    }
+
     @Test(arguments: [1, 2, 3, 5] as [UInt64])
     func `the ranges hold every slot once, in order`(members: UInt64) throws {
         let view = view(try topology(members))
