@@ -57,7 +57,7 @@ import Testing
     @Test(
         arguments: [
             (2, 0xFF, "keyspaces not ascending"), (5, 6, "policy"), (7, 2, "policy"),
-            (6, 0x84, "quorum"), (6, 4, "'w' is 4, more than the 3 replicas of 'n'"),
+            (6, 0x85, "quorum"), (6, 4, "'w' is 4, more than the 3 replicas of 'n'"),
             (6, 0, "'w' must be at least 1"), (0, 1, nil), (0, 3, nil), (4, 3, "policy"),
         ] as [(Int, UInt8, String?)])
     func `keyspaces that cannot be are refused`(
