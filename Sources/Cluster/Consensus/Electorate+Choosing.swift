@@ -3,61 +3,87 @@ public import MartletEssentials
 /// A node that could be a voter.
 public struct Candidate: Hashable, Sendable {
     public let node: NodeNumber
-    /// Its failure domain.
+    public let region: String
+    /// Its failure domain within the region.
     public let zone: String
 
-    public init(node: NodeNumber, zone: String) {
+    public init(node: NodeNumber, region: String = "", zone: String) {
         self.node = node
+        self.region = region
         self.zone = zone
     }
 }
 
 extension Electorate {
-    /// Chooses who should vote: all, if there are at most `votersMax`, else so many, dealt out over
-    /// the zones as evenly as their sizes allow, so that the loss of a zone costs few votes.
+    /// With fewer regions, one of them has at least half of any electorate.
+    private static let survivingRegionsMin = 3
+
+    /// Chooses up to `votersMax` voters, spread as evenly as possible over the regions, and within
+    /// each over its zones. With three regions or more, the loss of any one leaves a majority, even
+    /// if that takes fewer voters: regions of 3, 2 and 1 nodes get 2, 2 and 1.
     ///
-    /// Deterministic, whatever the order of `candidates`. Who votes already goes on, as long as its
-    /// zone's part allows: each change is a round of agreement.
+    /// Deterministic, whatever the order of `candidates`. Present voters stay as long as their
+    /// zone's share allows, since each change is a round of agreement.
     public func choosing(from candidates: [Candidate]) -> [NodeNumber] {
-        let count = min(Self.votersMax, candidates.count)
-        var zones = Self.byZone(candidates).map { Zone(nodes: $0, voters: voters) }
-        for _ in 0..<count {
-            let open = zones.indices.filter { zones[$0].seats < zones[$0].nodes.count }
-            guard let next = open.min(by: { zones[$0].isBefore(zones[$1]) }) else { break }
-            zones[next].seats += 1
+        var count = min(Self.votersMax, candidates.count)
+        var regions = deal(count, to: candidates, by: \.region)
+        while regions.count >= Self.survivingRegionsMin,
+            regions.contains(where: { 2 * $0.seats >= count })
+        {
+            count -= 1
+            regions = deal(count, to: candidates, by: \.region)
         }
-        return zones.flatMap { $0.nodes.prefix($0.seats) }.sorted()
+        let zones = regions.flatMap { deal($0.seats, to: $0.candidates, by: \.zone) }
+        return zones.flatMap { $0.candidates.prefix($0.seats).map(\.node) }.sorted()
     }
 
-    private struct Zone {
+    /// A region or a zone.
+    private struct Domain {
         /// Present voters first, then ascending.
-        let nodes: [NodeNumber]
+        let candidates: [Candidate]
         let voterCount: Int
         var seats = 0
 
-        init(nodes: [NodeNumber], voters: [NodeNumber]) {
-            let present = nodes.filter { voters.contains($0) }
-            self.nodes = present.sorted() + nodes.filter { !voters.contains($0) }.sorted()
+        init(_ candidates: [Candidate], voters: [NodeNumber]) {
+            let ascending = candidates.sorted { $0.node < $1.node }
+            let present = ascending.filter { voters.contains($0.node) }
+            self.candidates = present + ascending.filter { !voters.contains($0.node) }
             voterCount = present.count
         }
 
-        /// Who gets the next seat: the zone with the fewest; among those the one with the most
-        /// voters left to seat, then the first by name, which is the order of the zones.
-        func isBefore(_ other: Zone) -> Bool {
+        /// The next seat goes to the domain with the fewest; among those, to the one with the most
+        /// voters left to seat, and then to the first by name.
+        func isBefore(_ other: Domain) -> Bool {
             (seats, other.voterCount - other.seats) < (other.seats, voterCount - seats)
         }
     }
 
-    /// The candidates' nodes, a list a zone, in the order of the zones' names.
-    private static func byZone(_ candidates: [Candidate]) -> [[NodeNumber]] {
-        var zones: [[NodeNumber]] = []
-        var last: String?
-        for candidate in candidates.sorted(by: { ($0.zone, $0.node) < ($1.zone, $1.node) }) {
-            if candidate.zone != last { zones.append([]) }
-            last = candidate.zone
-            zones[zones.count - 1].append(candidate.node)
+    /// Groups the candidates by `name`, in ascending order, and gives the groups `count` seats.
+    private func deal(
+        _ count: Int, to candidates: [Candidate], by name: (Candidate) -> String
+    ) -> [Domain] {
+        var domains = Dictionary(grouping: candidates, by: name).sorted { $0.key < $1.key }
+            .map { Domain($0.value, voters: voters) }
+        for _ in 0..<count {
+            let open = domains.indices.filter { domains[$0].seats < domains[$0].candidates.count }
+            guard let next = open.min(by: { domains[$0].isBefore(domains[$1]) }) else { break }
+            domains[next].seats += 1
         }
-        return zones
+        return domains
+    }
+
+    /// Makes one voter a learner without a replacement, if it could keep the other regions from
+    /// forming a majority. Voters that are no candidates go first, since they are not responding.
+    ///
+    /// Nil while a wanted node does not vote yet.
+    public func shrinking(towards wanted: [NodeNumber], of candidates: [Candidate]) -> Electorate? {
+        guard Set(candidates.map(\.region)).count >= Self.survivingRegionsMin,
+            wanted.allSatisfy(isVoter)
+        else { return nil }
+        let surplus = voters.filter { !wanted.contains($0) }
+        let silent = surplus.first { voter in !candidates.contains { $0.node == voter } }
+        guard let going = silent ?? surplus.first else { return nil }
+        return Electorate(voters: voters.filter { $0 != going }, learners: learners + [going])
     }
 
     /// The next step towards `wanted`: one voter less or one more, and everybody else a learner.

@@ -225,8 +225,8 @@ extension ControlPlane {
         authority?.absent = Set(absent)
     }
 
-    /// Brings the voters nearer to what the members and their zones ask for. One that has long been
-    /// silent gives its seat to a learner, where there is one.
+    /// Brings the voters nearer to what the members' regions and zones ask for. One that has long
+    /// been silent gives its seat to a learner, where there is one.
     mutating func adjustElectorate(now: Now, into effects: inout [Effect]) {
         guard raft.role == .leader, pending == nil, let agreed else { return }
         var present = agreed.activeMembers
@@ -238,12 +238,16 @@ extension ControlPlane {
                     && (agreed.isJoining($0) || $0.isLeaving && agreed.plan?.isAborted == true)
             }
         }
-        let candidates = present.map { Candidate(node: $0.number, zone: $0.zone) }
+        let candidates = present.map {
+            Candidate(node: $0.number, region: $0.region, zone: $0.zone)
+        }
         let wanted = raft.electorate.choosing(from: candidates)
         let members = agreed.activeMembers.map(\.number)
-        guard let next = raft.electorate(towards: wanted, members: members, now: now) else {
-            return
+        var next = raft.electorate(towards: wanted, members: members, now: now)
+        if next == nil, raft.isSettled {
+            next = raft.electorate.shrinking(towards: wanted, of: candidates)
         }
+        guard let next else { return }
         agree(.electorateProposed(next), now: now, into: &effects)
     }
 

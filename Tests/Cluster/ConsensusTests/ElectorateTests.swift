@@ -78,6 +78,27 @@ import Testing
         #expect(electorate.nodes == members.map(\.node).sorted())
     }
 
+    @Test(arguments: [[3, 3, 1], [3, 2, 1], [2, 1, 1], [9, 9, 1], [9, 1, 1, 1], [5, 5, 5]])
+    func `the loss of any one of three regions leaves a majority`(sizes: [Int]) {
+        let regions = sizes.indices.flatMap { repeatElement("r\($0)", count: sizes[$0]) }
+        let all = candidates(regions).map { Candidate(node: $0.node, region: $0.zone, zone: "") }
+        let members = all.map(\.node)
+        var electorate = Electorate(voters: Array(members.prefix(7)), learners: members)
+        for _ in 0..<30 {
+            let wanted = electorate.choosing(from: all)
+            let next =
+                electorate.step(towards: wanted, members: members, isReady: { _ in true })
+                ?? electorate.shrinking(towards: wanted, of: all)
+            guard let next else { break }
+            #expect(electorate.overlaps(next))
+            electorate = next
+        }
+        #expect(electorate.voters == electorate.choosing(from: all))
+        for lost in regions {
+            #expect(electorate.isMajority(all.filter { $0.region != lost }.map(\.node)))
+        }
+    }
+
     @Test func `majorities of electorates that differ by one overlap`() {
         let three = Electorate(voters: nodes(1, 2, 3))
         #expect(three.overlaps(Electorate(voters: nodes(1, 2, 3, 4))))
