@@ -37,6 +37,7 @@ internal import MartletPlacement
 ///     30 obstacles         what holds a plan back (see MoveObstacle.swift)
 ///     40, 41               taken by the server's `DrainSignal`
 ///     50 statistics        see `StatisticsMessage`
+///     60 join at a site    as 1, with a change in place of the description, which has no site
 public enum ControlMessage: Sendable, Equatable {
     case joinRequest(ProposalID, MemberDescription)
     case propose(ProposalID, TopologyChange)
@@ -71,11 +72,16 @@ public enum ControlMessage: Sendable, Equatable {
 
     private static let consensusKind: UInt8 = 13
     private static let clockKind: UInt8 = 18
+    private static let joinAtSiteKind: UInt8 = 60
     private static let reasonSizeMax = 1024
 
     public func encoded() -> [UInt8] {
         var bytes: [UInt8] = []
         switch self {
+        case .joinRequest(let id, let description) where description.site != Site():
+            bytes.append(Self.joinAtSiteKind)
+            bytes.appendVarint(id.rawValue)
+            TopologyChange.join(description).encode(into: &bytes)
         case .joinRequest(let id, let description):
             bytes.append(1)
             bytes.appendVarint(id.rawValue)
@@ -163,6 +169,12 @@ public enum ControlMessage: Sendable, Equatable {
         case 1:
             let id = ProposalID(rawValue: try reader.readVarint())
             self = .joinRequest(id, try MemberDescription(from: &reader))
+        case Self.joinAtSiteKind:
+            let id = ProposalID(rawValue: try reader.readVarint())
+            guard case .join(let description) = try TopologyChange(from: &reader) else {
+                throw .invalid("join request")
+            }
+            self = .joinRequest(id, description)
         case 3:
             let id = ProposalID(rawValue: try reader.readVarint())
             self = .propose(id, try TopologyChange(from: &reader))
