@@ -12,7 +12,7 @@ extension Governance {
         else { return }
         if process.detectorEpoch != topology.epoch {
             cluster[index].process?.detectorEpoch = topology.epoch
-            detect(.membersChanged(topology.members.map(\.number)), at: index)
+            detect(.members(of: topology, seenBy: process.detector.node), at: index)
         }
         detect(.ticked, at: index)
     }

@@ -16,10 +16,10 @@ import Testing
         /// What those who answer tell of themselves.
         var incarnations: [NodeNumber: UInt64] = [:]
 
-        init(members: UInt16, answering: [UInt16] = []) {
+        init(members: UInt16, answering: [UInt16] = [], remote: [UInt16] = []) {
             detector = FailureDetector(node: node(1), incarnation: 10, seed: 1)
             self.answering = Set(answering.map(node))
-            apply(.membersChanged((1...members).map(node)))
+            apply(.membersChanged((1...members).map(node), remote: Set(remote.map(node))))
         }
 
         mutating func apply(_ event: FailureDetector.Event) {
@@ -80,6 +80,43 @@ import Testing
         func liveness(_ number: UInt16) -> Liveness { detector.liveness(of: node(number)) }
 
         var counters: DetectorReport.Counters { detector.report.counters }
+    }
+
+    // MARK: Regions
+
+    @Test(arguments: [80, 500, 900] as [UInt64])
+    func `a member of another region is not suspected for its round trip`(ms: UInt64) {
+        var watch = Watch(members: 3, answering: [2], remote: [3])
+        var due: [(ms: UInt64, number: UInt64)] = []
+        for _ in 0..<1000 {
+            watch.wait(ms: FailureDetector.tickMs)
+            for send in watch.takeSends() where send.to == node(3) {
+                if case .ping(let number) = send.message.body {
+                    due.append((watch.nowMs + ms, number))
+                }
+            }
+            while let first = due.first, first.ms <= watch.nowMs {
+                due.removeFirst()
+                watch.receive(.ack(first.number), from: node(3))
+            }
+        }
+        #expect(watch.counters.suspicions == 0)
+        #expect(watch.counters.indirectProbes == 0)
+    }
+
+    @Test func `a WAN outage changes neither local health nor local verdicts`() {
+        var watch = Watch(members: 6, answering: [2, 3], remote: [4, 5, 6])
+        let waited = watch.wait(msMax: 30_000) { watch in
+            #expect(watch.detector.report.healthScore == 0)
+            return (4...6).allSatisfy { watch.liveness($0) == .dead }
+        }
+        #expect(waited != nil)
+        watch.hear(
+            Rumour(node(1), .dead, incarnation: 10), Rumour(node(2), .dead, incarnation: 1), from: 4
+        )
+        #expect(watch.counters.refutations == 1)
+        #expect(watch.detector.report.healthScore == 0)
+        #expect(watch.liveness(2) == .alive)
     }
 
     // MARK: Probing
@@ -191,7 +228,9 @@ import Testing
                 watch.hear(Rumour(node(8), .suspect, incarnation: 1, accuser: node(accuser)))
             }
             // Its own probe would be a confirmation.
-            watch.detector.round = [node(2)]
+            watch.detector.localRound = ProbeRound()
+            var random = SeededRandom(seed: 1)
+            watch.detector.localRound.insert(node(2), using: &random)
             return watch.wait(msMax: 20_000) { $0.liveness(8) == .dead }
         }
         let alone = lasts(accusers: [2])

@@ -9,8 +9,8 @@ public struct DetectorTiming: Sendable, Equatable {
     /// One member is probed in each period (SWIM section 3.1).
     public let periodNs: UInt64
     /// A member that has not answered after so long is asked about through others. Two fifths of a
-    /// period: a few round trips between data centres, and the way through a helper fits into what
-    /// is left.
+    /// period, so that the way through a helper fits into what is left. Members of other regions
+    /// get longer: see `RoundTrip`.
     let probeTimeoutNs: UInt64
     /// A helper that got no answer after so long says so: before the period ends (Lifeguard IV.A).
     let helpTimeoutNs: UInt64

@@ -2,18 +2,15 @@ internal import MartletEssentials
 
 /// Asking members for a sign of life: in turn, out of turn, and in others' stead.
 extension FailureDetector {
-    /// The next member in turn.
+    /// Probes the next member of this region, and the next of the others.
     mutating func beginPeriod(nowNs: UInt64, into effects: inout [Effect]) {
         nextPeriodNs = nowNs + timing.periodNs * health.multiplier
         // A probe out of turn counts as the member's turn; the dead have their own.
-        for _ in 0..<round.count {
-            if roundIndex >= round.count {
-                round.shuffle(using: &random)
-                roundIndex = 0
-            }
-            let node = round[roundIndex]
-            roundIndex += 1
-            if probe(node, nowNs: nowNs, into: &effects) { return }
+        for _ in 0..<localRound.count {
+            if probe(localRound.next(using: &random), nowNs: nowNs, into: &effects) { break }
+        }
+        for _ in 0..<remoteRound.count {
+            if probe(remoteRound.next(using: &random), nowNs: nowNs, into: &effects) { break }
         }
     }
 
@@ -22,13 +19,17 @@ extension FailureDetector {
     mutating func probe(
         _ node: NodeNumber, nowNs: UInt64, into effects: inout [Effect]
     ) -> Bool {
-        guard isMember, let index = index(of: node), peers[index].liveness != .dead,
-            probes.count < Self.probesMax, !probes.contains(where: { $0.target == node })
+        guard isMember, let peer = index(of: node).map({ peers[$0] }), peer.liveness != .dead,
+            probes.count(where: { $0.isRemote == peer.isRemote }) < Self.probesMax,
+            !probes.contains(where: { $0.target == node })
         else { return false }
         counters.probes += 1
         let number = drawNumber()
-        let deadlineNs = nowNs + timing.probeTimeoutNs * health.multiplier
-        probes.append(Probe(target: node, number: number, deadlineNs: deadlineNs))
+        let deadlineNs = nowNs + timing.probeTimeoutNs * health.multiplier + peer.allowanceNs
+        probes.append(
+            Probe(
+                target: node, number: number, isRemote: peer.isRemote, sentNs: nowNs,
+                deadlineNs: deadlineNs))
         send(.ping(number), to: node, into: &effects)
         return true
     }
@@ -72,7 +73,7 @@ extension FailureDetector {
     // MARK: Answers
 
     mutating func acked(
-        _ number: UInt64, by node: NodeNumber, into effects: inout [Effect]
+        _ number: UInt64, by node: NodeNumber, nowNs: UInt64, into effects: inout [Effect]
     ) {
         if let index = helps.firstIndex(where: { $0.number == number && $0.target == node }) {
             let help = helps.remove(at: index)
@@ -86,10 +87,11 @@ extension FailureDetector {
             probes[index].answeredHelpers += 1
             return
         }
-        probes.remove(at: index)
+        let probe = probes.remove(at: index)
         counters.acks += 1
-        health.improve()
+        if !probe.isRemote { health.improve() }
         guard let index = self.index(of: node) else { return }
+        peers[index].roundTrip?.measure(nowNs - min(nowNs, probe.sentNs))
         peers[index].detours = 0
         judge(index, into: &effects)
     }
@@ -105,12 +107,12 @@ extension FailureDetector {
         _ asker: NodeNumber, _ askerNumber: UInt64, _ target: NodeNumber, nowNs: UInt64,
         into effects: inout [Effect]
     ) {
-        guard index(of: target) != nil, helps.count < Self.helpsMax else { return }
+        guard let index = index(of: target), helps.count < Self.helpsMax else { return }
         let number = drawNumber()
         helps.append(
             Help(
                 asker: asker, askerNumber: askerNumber, target: target, number: number,
-                deadlineNs: nowNs + timing.helpTimeoutNs))
+                deadlineNs: nowNs + timing.helpTimeoutNs + peers[index].allowanceNs))
         send(.ping(number), to: target, into: &effects)
     }
 
@@ -140,13 +142,16 @@ extension FailureDetector {
         _ number: UInt64, nowNs: UInt64, into effects: inout [Effect]
     ) {
         guard let index = probes.firstIndex(where: { $0.number == number }) else { return }
-        let target = probes[index].target
-        let candidates = peers.filter { $0.node != target && $0.liveness == .alive }
+        let (target, isRemote) = (probes[index].target, probes[index].isRemote)
+        let candidates = peers.filter {
+            $0.node != target && $0.liveness == .alive && (isRemote || !$0.isRemote)
+        }
         let helpers = candidates.shuffled(using: &random).prefix(DetectorTiming.helpersMax)
         probes[index].isIndirect = true
         probes[index].helpers = helpers.count
         let restNs = timing.periodNs - timing.probeTimeoutNs
-        probes[index].deadlineNs = nowNs + restNs * health.multiplier
+        let allowanceNs = self.index(of: target).map { peers[$0].allowanceNs } ?? 0
+        probes[index].deadlineNs = nowNs + restNs * health.multiplier + allowanceNs
         if !helpers.isEmpty { counters.indirectProbes += 1 }
         for helper in helpers {
             send(.pingRequest(number, target: target), to: helper.node, into: &effects)
@@ -160,8 +165,9 @@ extension FailureDetector {
         _ probe: Probe, nowNs: UInt64, into effects: inout [Effect]
     ) {
         guard let index = index(of: probe.target) else { return }
+        peers[index].roundTrip?.backOff()
         if probe.wasReached {
-            health.improve()
+            if !probe.isRemote { health.improve() }
             peers[index].detours = min(
                 peers[index].detours + 1, DetectorTiming.detoursUntilDoubt)
             judge(index, into: &effects)
@@ -172,7 +178,7 @@ extension FailureDetector {
         // Helpers that say nothing at all make it likely that the fault is on this side. One may
         // have been heard twice: first that it got no answer, then that it got one after all.
         let silent = max(0, probe.helpers - probe.answeredHelpers)
-        health.worsen(by: probe.helpers == 0 ? 1 : silent)
+        if !probe.isRemote { health.worsen(by: probe.helpers == 0 ? 1 : silent) }
         if peers[index].liveness == .alive { counters.accusations += 1 }
         suspect(index, by: node, nowNs: nowNs, into: &effects)
         send(.ping(drawNumber()), to: probe.target, into: &effects)

@@ -71,8 +71,13 @@ extension FailureDetector {
     mutating func hear(
         _ rumour: Rumour, from teller: NodeNumber, nowNs: UInt64, into effects: inout [Effect]
     ) {
-        guard rumour.subject != node else { return hearOfSelf(rumour, into: &effects) }
+        let isFromAfar = isRemote(teller) || isRemote(rumour.accuser)
+        guard rumour.subject != node else {
+            return hearOfSelf(rumour, isFromAfar: isFromAfar, into: &effects)
+        }
         guard let index = index(of: rumour.subject) else { return counters.strangers += 1 }
+        // Another region cannot distinguish a failure here from one of the WAN.
+        guard rumour.liveness == .alive || peers[index].isRemote || !isFromAfar else { return }
         let known = peers[index].state
         switch rumour.liveness {
         case .alive:
@@ -114,7 +119,9 @@ extension FailureDetector {
 
     /// Somebody is wrong about this node, or knows it from an earlier life: it moves on to an
     /// incarnation that outdoes what is said.
-    private mutating func hearOfSelf(_ rumour: Rumour, into effects: inout [Effect]) {
+    private mutating func hearOfSelf(
+        _ rumour: Rumour, isFromAfar: Bool, into effects: inout [Effect]
+    ) {
         let isAccused = rumour.liveness != .alive && rumour.incarnation >= incarnation
         guard isAccused || rumour.incarnation > incarnation else { return }
         incarnation = min(rumour.incarnation + 1, DetectorMessage.incarnationMax)
@@ -122,7 +129,7 @@ extension FailureDetector {
         guard isAccused else { return }
         // It would not have been suspected had it answered in time.
         counters.refutations += 1
-        health.worsen()
+        if !isFromAfar { health.worsen() }
         spreadNews(into: &effects)
     }
 
@@ -153,7 +160,7 @@ extension FailureDetector {
         let subject = peers[index].node
         if let known = suspicions.firstIndex(where: { $0.subject == subject }) {
             guard !suspicions[known].accusers.contains(accuser),
-                suspicions[known].accusers.count <= confirmationsWanted
+                suspicions[known].accusers.count <= confirmationsWanted(of: subject)
             else { return }
             suspicions[known].accusers.append(accuser)
         } else {
@@ -170,15 +177,21 @@ extension FailureDetector {
     }
 
     /// Of others than the first accuser; there may not be as many who could confirm.
-    private var confirmationsWanted: Int {
-        max(0, min(DetectorTiming.confirmationsMax, peers.count - 2))
+    private func confirmationsWanted(of subject: NodeNumber) -> Int {
+        max(0, min(DetectorTiming.confirmationsMax, judgeCount(of: subject) - 2))
+    }
+
+    /// The other members whose suspicion of `subject` counts here, and `subject` itself.
+    private func judgeCount(of subject: NodeNumber) -> Int {
+        isRemote(subject) ? peers.count : localRound.count
     }
 
     func deadlineNs(of suspicion: Suspicion) -> UInt64 {
         suspicion.startedNs
             + timing.suspicionNs(
-                confirmations: suspicion.accusers.count - 1, of: confirmationsWanted,
-                members: peers.count + 1)
+                confirmations: suspicion.accusers.count - 1,
+                of: confirmationsWanted(of: suspicion.subject),
+                members: judgeCount(of: suspicion.subject) + 1)
     }
 
     mutating func endDueSuspicions(nowNs: UInt64, into effects: inout [Effect]) {

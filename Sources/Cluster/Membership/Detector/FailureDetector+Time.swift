@@ -28,7 +28,10 @@ extension FailureDetector {
             health.worsen(by: Int(clamping: lostNs / timing.periodNs))
         }
         let shiftNs = lostNs + timing.probeTimeoutNs
-        for index in probes.indices { probes[index].deadlineNs += shiftNs }
+        for index in probes.indices {
+            probes[index].sentNs += lostNs
+            probes[index].deadlineNs += shiftNs
+        }
         for index in helps.indices { helps[index].deadlineNs += shiftNs }
         for index in suspicions.indices { suspicions[index].startedNs += shiftNs }
         // Without members to look after only what was begun before is left.

@@ -22,6 +22,9 @@ public import MartletEssentials
 /// - Whoever suspects a member by its own probe tells it so at once and in every period, and who
 ///   objects tells others at once. Whatever the health of the two, an error of theirs is cleared up
 ///   within a period in which they reach each other.
+/// - Members of other regions are probed in a round of their own, with timeouts that follow their
+///   `RoundTrip`. They change neither this node's health nor its verdict on a member of its own
+///   region, so a WAN outage does not affect detection within a region.
 ///
 /// Invariant: a member has at most one probe and one suspicion under way.
 ///
@@ -32,8 +35,8 @@ public struct FailureDetector: Sendable {
     public static let tickMs: UInt64 = 20
 
     public enum Event: Sendable {
-        /// The topology's members, this node included or not.
-        case membersChanged([NodeNumber])
+        /// The topology's members, this node included or not, and those of them in other regions.
+        case membersChanged([NodeNumber], remote: Set<NodeNumber> = [])
         case received(DetectorMessage, from: NodeNumber)
         /// The connection that carries the detector's messages to a node.
         case linkOpened(NodeNumber)
@@ -61,6 +64,8 @@ public struct FailureDetector: Sendable {
     /// What this node knows of a member.
     struct Peer: Sendable {
         let node: NodeNumber
+        /// Nil for a member of this node's region.
+        var roundTrip: RoundTrip?
         /// As the members agree.
         var liveness = Liveness.alive
         var incarnation: UInt64 = 0
@@ -72,6 +77,9 @@ public struct FailureDetector: Sendable {
         var judged = Liveness.alive
         var timeouts = 0
         var timeoutsSinceNs: UInt64 = 0
+
+        var isRemote: Bool { roundTrip != nil }
+        var allowanceNs: UInt64 { roundTrip?.allowanceNs ?? 0 }
 
         /// What this node makes of it all.
         var verdict: Liveness {
@@ -86,6 +94,8 @@ public struct FailureDetector: Sendable {
     struct Probe: Sendable {
         let target: NodeNumber
         let number: UInt64
+        let isRemote: Bool
+        var sentNs: UInt64
         /// Of the phase: the time for its own answer, then the time for helpers' answers.
         var deadlineNs: UInt64
         var isIndirect = false
@@ -110,7 +120,7 @@ public struct FailureDetector: Sendable {
         var accusers: [NodeNumber]
     }
 
-    /// Probes at once: one a period, and those out of turn.
+    /// Probes at once in each `ProbeRound`: one a period, and those out of turn.
     static let probesMax = 8
     /// Pings in others' stead at once. With k = 3 helpers, three are usual when one member fails.
     static let helpsMax = 64
@@ -126,10 +136,9 @@ public struct FailureDetector: Sendable {
     var counters = DetectorReport.Counters()
     /// By number.
     var peers: [Peer] = []
-    /// Whom to probe, shuffled anew after each round, so that everybody is probed within two rounds
-    /// (SWIM section 4.3).
-    var round: [NodeNumber] = []
-    var roundIndex = 0
+    /// The members of this node's region, and all others.
+    var localRound = ProbeRound()
+    var remoteRound = ProbeRound()
     var lastNumber: UInt64 = 0
     var probes: [Probe] = []
     var helps: [Help] = []
@@ -182,7 +191,7 @@ public struct FailureDetector: Sendable {
     public mutating func apply(_ event: Event, now: Now, into effects: inout [Effect]) {
         let nowNs = now.monotonicNs
         switch event {
-        case .membersChanged(let members): adopt(members, nowNs: nowNs)
+        case .membersChanged(let members, let remote): adopt(members, remote: remote, nowNs: nowNs)
         case .received(let message, let node):
             receive(message, from: node, nowNs: nowNs, into: &effects)
         case .linkOpened(let node): greet(node, into: &effects)
@@ -196,14 +205,22 @@ public struct FailureDetector: Sendable {
 
     // MARK: Members
 
-    private mutating func adopt(_ members: [NodeNumber], nowNs: UInt64) {
+    private mutating func adopt(_ members: [NodeNumber], remote: Set<NodeNumber>, nowNs: UInt64) {
         isMember = members.contains(node)
         let others = members.filter { $0 != node }.sorted()
         for peer in peers where !others.contains(peer.node) { forget(peer.node) }
         for peer in others where index(of: peer) == nil {
-            round.insert(peer, at: Int.random(in: 0...round.count, using: &random))
+            if remote.contains(peer) {
+                remoteRound.insert(peer, using: &random)
+            } else {
+                localRound.insert(peer, using: &random)
+            }
         }
-        peers = others.map { other in index(of: other).map { peers[$0] } ?? Peer(node: other) }
+        // A member never changes its region, except together with all others of that region.
+        peers = others.map { other in
+            index(of: other).map { peers[$0] }
+                ?? Peer(node: other, roundTrip: remote.contains(other) ? RoundTrip() : nil)
+        }
         let isActive = isMember && !peers.isEmpty
         guard isActive != (nextPeriodNs < .max) else { return }
         // Nodes that are started together do not probe in step.
@@ -215,8 +232,8 @@ public struct FailureDetector: Sendable {
     }
 
     private mutating func forget(_ node: NodeNumber) {
-        round.removeAll { $0 == node }
-        roundIndex = min(roundIndex, round.count)
+        localRound.remove(node)
+        remoteRound.remove(node)
         probes.removeAll { $0.target == node }
         helps.removeAll { $0.target == node || $0.asker == node }
         suspicions.removeAll { $0.subject == node }
@@ -232,6 +249,10 @@ public struct FailureDetector: Sendable {
             if peers[middle].node < node { low = middle + 1 } else { high = middle }
         }
         return low < peers.count && peers[low].node == node ? low : nil
+    }
+
+    func isRemote(_ node: NodeNumber) -> Bool {
+        index(of: node).map { peers[$0].isRemote } ?? false
     }
 
     /// Tells the data planes if this node has another opinion than before.
@@ -285,7 +306,7 @@ public struct FailureDetector: Sendable {
         judge(index, into: &effects)
         switch message.body {
         case .ping(let number): effects.append(.answer(self.message(.ack(number), to: node)))
-        case .ack(let number): acked(number, by: node, into: &effects)
+        case .ack(let number): acked(number, by: node, nowNs: nowNs, into: &effects)
         case .pingRequest(let number, let target):
             help(node, number, target, nowNs: nowNs, into: &effects)
         case .nack(let number): nacked(number)

@@ -90,7 +90,7 @@ final class DetectorShell {
 
     private func learnMembers() {
         epoch = host.topology.epoch
-        apply(.membersChanged(host.topology.members.map(\.number)))
+        apply(.members(of: host.topology, seenBy: host.number))
     }
 
     private func carryOut(_ effect: FailureDetector.Effect, _ link: LinkID?) {
