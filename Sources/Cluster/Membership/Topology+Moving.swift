@@ -258,6 +258,8 @@ extension Topology {
     /// Then keys get as many of them as they are to have; after that all is in its place.
     private mutating func finishPlan(_ silence: Silence) {
         guard isAtGoal, let goal else { return }
+        // See `compareReturningRegions`.
+        if regions.hasJoining, regions.scopeChange != nil { return }
         placement = goal
         guard tiers.counts == wantedCounts else {
             if !hasAbsentReplica(silence) { beginResizing() }

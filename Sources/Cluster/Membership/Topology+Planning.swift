@@ -104,6 +104,7 @@ extension Topology {
             throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")
         }
         try aim(near: placement)
+        try compareReturningRegions()
         plan = MovePlan(number: aborted.number, state: .running, moves: movesLeft, origin: [])
     }
 }

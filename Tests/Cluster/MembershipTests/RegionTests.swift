@@ -102,8 +102,13 @@ import Testing
         try walk.steer(.commit)
         try walk.take(steps: steps)
         try walk.steer(.abort)
-        #expect(walk.topology.regions["us"]?.state == .joining)
         try walk.settle()
+        // Writes have not waited for it meanwhile, so the replicas that it has kept are compared.
+        for _ in ScopeChange.Stage.allCases {
+            #expect(walk.topology.regions["us"]?.state == .joining)
+            try walk.take(walk.topology.advancingScopes())
+            try walk.settle()
+        }
         #expect(regionsOfReplicas(walk.topology) == [["eu", "eu", "eu", "us", "us", "us"]])
         #expect(walk.topology.regions["us"]?.state == .serving)
     }

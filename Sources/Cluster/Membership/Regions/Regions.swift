@@ -81,6 +81,8 @@ public struct Regions: Hashable, Sendable {
     /// Whether partitions may have replicas in more than one region. Otherwise scopes are moot.
     @inlinable public var areSeveral: Bool { all.count > 1 }
 
+    var hasJoining: Bool { all.contains { $0.state == .joining } }
+
     public subscript(name: String) -> Region? { all.first { $0.name == name } }
 
     /// The region whose replicas coordinate the local keys of a member in the named one.

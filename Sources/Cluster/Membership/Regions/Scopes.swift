@@ -55,7 +55,7 @@ public struct ScopeChange: Hashable, Sendable {
     public internal(set) var stage: Stage
     /// The epoch at which the stage began.
     public internal(set) var since: UInt64
-    let former: Scopes
+    public let former: Scopes
 }
 
 /// Which replicas coordinate a key at one epoch.
@@ -90,13 +90,22 @@ extension Topology {
     /// running change can be redirected or taken back.
     mutating func noteScopes(since earlier: Topology) throws(TopologyRefusal) {
         guard earlier.regions.areSeveral, scopes.differ(from: earlier.scopes) else { return }
+        try restartScopeChange(from: earlier.scopes)
+        // A joining region may be waiting for the comparison.
+        if let former = regions.scopeChange?.former, !scopes.differ(from: former),
+            !regions.hasJoining
+        {
+            regions.scopeChange = nil
+        }
+    }
+
+    /// - Parameter former: the scopes that reads use, unless a change is running.
+    mutating func restartScopeChange(from former: Scopes) throws(TopologyRefusal) {
         guard regions.scopeChange?.stage != .switching else {
             throw .keyspaceInvalid("a change of scope is about to end: try again")
         }
-        let former = regions.scopeChange?.former ?? earlier.scopes
-        regions.scopeChange =
-            scopes.differ(from: former)
-            ? ScopeChange(stage: .widening, since: epoch + 1, former: former) : nil
+        regions.scopeChange = ScopeChange(
+            stage: .widening, since: epoch + 1, former: regions.scopeChange?.former ?? former)
     }
 
     /// The members that the next stage of the scope change waits for.

@@ -27,6 +27,16 @@ extension Topology {
         regions.areSeveral ? ScopeRules(self).access(to: key, in: database).0 : .global
     }
 
+    /// The most replicas that a partition has in one region. Visits every partition while they move.
+    public var regionalReplicaCount: Int {
+        guard regions.areSeveral else { return placement.replicaCount }
+        let rows = partitioning.all.prefix(isMoving ? .max : 1).map(placement.replicas)
+        return regions.all.reduce(0) { most, region in
+            let own = Set(members.filter { $0.region == region.name }.map(\.number))
+            return rows.reduce(most) { max($0, $1.count(where: own.contains)) }
+        }
+    }
+
     /// How many replicas a partition has when no plan is running.
     var settledReplicaCount: Int {
         regions.all.reduce(0) { sum, region in
@@ -178,6 +188,13 @@ extension Topology {
         for index in regions.all.indices where regions.all[index].state != .serving {
             regions.all[index].state = regions.all[index].state == .joining ? .leaving : .joining
         }
+    }
+
+    /// No write has waited for a region while it was leaving, and the replicas that it has kept get
+    /// no move. So all replicas are compared before it serves again, by the stages of a scope change.
+    mutating func compareReturningRegions() throws(TopologyRefusal) {
+        guard regions.hasJoining else { return }
+        try restartScopeChange(from: scopes)
     }
 
     /// Solves each region by itself, and joins the rows.

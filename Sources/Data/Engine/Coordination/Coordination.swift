@@ -407,7 +407,7 @@ extension Coordination: InFlightRequests {
             reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
             writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch,
             participant.branches.all.lazy.map(\.locks.replicas.view.epoch).min() ?? .max,
-            lockService.intents.oldestEpoch)
+            lockService.intents.oldestEpoch, remoteWrites.oldestEpoch)
     }
 
     var replicaSets: [ReplicaSet] {

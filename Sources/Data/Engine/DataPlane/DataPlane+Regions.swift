@@ -11,6 +11,11 @@ public struct RemoteBacklog: Sendable, Equatable {
 }
 
 extension DataPlane {
+    /// Writes to other regions for which no reply waits. Visits every write in flight.
+    package var lingeringRemoteWrites: Int {
+        coordination.remoteWrites.all.count { $0.entry.wait == nil }
+    }
+
     /// One for each member of another region. Visits every write in flight.
     public func remoteBacklogs(now: Now) -> [RemoteBacklog] {
         guard context.routing.regions.areSeveral else { return [] }

@@ -29,7 +29,8 @@ extension DataPlane {
         coordination.followLogs(&context)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
         if context.routing.regions.coordinatesOthers(than: former.regions) {
-            coordination.stopCoordinating(where: { _ in true }, &store, &context)
+            // What the change concerns must not run before the store has followed it.
+            coordination.stopCoordinating(where: { !change.concerns($0) }, &store, &context)
         }
         if !change.isEmpty {
             interrupt(change)

@@ -28,8 +28,11 @@ struct FailedWrites: Sendable {
     /// Identifies a key with a quorum, since a write may fail under one quorum and not another.
     ///
     /// - Parameter requirement: nil for a linearizable key.
-    static func subject(_ position: Position, _ requirement: WriteQuorum.Requirement?) -> UInt64 {
-        position.rawValue ^ UInt64(requirement.map { $0.w << 16 | $0.pw << 8 | $0.dw } ?? 0) << 8
+    static func subject(
+        _ position: Position, _ requirement: WriteQuorum.Requirement?, inEachRegion: Bool = false
+    ) -> UInt64 {
+        let counts = requirement.map { $0.w << 16 | $0.pw << 8 | $0.dw } ?? 0
+        return position.rawValue ^ UInt64(counts | (inEachRegion ? 1 << 24 : 0)) << 8
     }
 
     @inline(__always) var isEmpty: Bool { states.isEmpty }
@@ -84,6 +87,7 @@ struct FailedWrites: Sendable {
     static func subject(of request: Request, _ replicas: ReplicaSet?) -> UInt64? {
         guard request.key.database != .system, replicas?.isHeldHere != false else { return nil }
         return FailedWrites.subject(
-            request.key.position, replicas.map { request.writeRequirement(among: $0.primaries) })
+            request.key.position, replicas.map { request.writeRequirement(among: $0.primaries) },
+            inEachRegion: replicas?.remote?.areAwaited(isEach: request.consistency.isEach) ?? false)
     }
 }

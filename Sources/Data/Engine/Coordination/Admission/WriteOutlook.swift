@@ -20,7 +20,8 @@ struct WriteOutlook {
     private var fallbacks: [NodeNumber] = []
     private let full: FullPeers
     private let hasReserve: Bool
-    private let regionShortfall: (count: Int, required: Int)?
+    /// Set if the write needs a majority in each region, with those replicas that can be reached.
+    private var regions: (replicas: RemoteReplicas, reached: [NodeNumber])?
 
     /// - Parameter size: the key's payload size before the write.
     init(
@@ -30,8 +31,12 @@ struct WriteOutlook {
         (self.request, self.needs, self.replicas) = (request, needs, replicas)
         unreached = context.routing.unreachedPlaces(of: replicas)
         full = context.fullPeers
-        regionShortfall = context.routing.regionShortfall(
-            of: replicas, isEach: request.consistency.isEach)
+        if let remote = replicas.remote, remote.areAwaited(isEach: request.consistency.isEach) {
+            let reached = remote.groups.joined().filter {
+                $0 == context.routing.node || context.routing.canReach($0)
+            }
+            regions = (remote, reached)
+        }
         hasReserve = context.routing.featureLevel >= .diskReserve
         guard !replicas.isHeldHere || Self.fitsHint(needs, size: size, context) else {
             return
@@ -78,7 +83,7 @@ struct WriteOutlook {
 
     /// Nil if enough nodes can be reached.
     var unreachableError: Reply? {
-        if let (count, required) = regionShortfall {
+        if let (count, required) = regionShortfall(without: []) {
             return CoordinationError.noRegionQuorum(count, of: required, .notDone)
         }
         return request.writeShortfall(replicas, unreached, fallbacks: fallbacks.count).map {
@@ -109,6 +114,12 @@ struct WriteOutlook {
         var absent = unreached
         for place in nodes.compactMap(replicas.holderPlace(of:)) { absent.insert(place) }
         return request.writeShortfall(replicas, absent, fallbacks: fallbacks) == nil
+            && regionShortfall(without: nodes) == nil
+    }
+
+    private func regionShortfall(without nodes: [NodeNumber]) -> (count: Int, required: Int)? {
+        guard let (remote, reached) = regions else { return nil }
+        return remote.shortfall { reached.contains($0) && !nodes.contains($0) }
     }
 }
 

@@ -138,8 +138,10 @@ enum Evaluator {
     @inline(never)
     private static func mayMissWrites(_ request: Request, _ context: inout ShardContext) -> Bool {
         let replicas = context.routing.replicas(of: request.key)
-        // The write that makes this one redundant may not have reached the other regions.
-        if let remote = replicas.remote, request.consistency.isEach || remote.needsEachRegion {
+        // Another region may have removed what makes this write redundant, or may lack it.
+        if let remote = replicas.remote,
+            !remote.nodes.isEmpty || remote.areAwaited(isEach: request.consistency.isEach)
+        {
             return !context.routing.access(to: request.key).isLogged
         }
         return request.locking != .granted && (replicas.holders > 1 || !replicas.isHeldHere)

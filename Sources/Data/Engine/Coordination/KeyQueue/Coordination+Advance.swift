@@ -126,6 +126,10 @@ extension Coordination {
         queues.park(lane, .nothing)
         var turn = turn
         while let head = queues[lane].commands.first {
+            // The key's scope may have changed while the command waited.
+            if context.routing.regions.areSeveral {
+                queues.update(head) { Self.adaptToRegions(&$0, &context) }
+            }
             let (command, isCleared) = (queues[head].command, queues.isCleared(head))
             // If the head meets a barrier, parking the lane revokes this.
             if !isCleared {

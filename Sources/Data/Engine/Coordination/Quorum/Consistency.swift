@@ -138,11 +138,11 @@ public struct Consistency: Sendable, Equatable {
 
     /// For a global key, which has `n` replicas in each region. A number that is a majority of `n`,
     /// or part of quorums that overlap there, becomes at least a majority of all `replicas`.
-    func spanning(_ replicas: Int, eachRegionHaving n: Int) -> Consistency {
-        let overlaps = counts.r.of(n) + counts.w.of(n) > n
+    package func spanning(_ replicas: Int, eachRegionHaving n: Int) -> Consistency {
         func raised(_ count: Count, overlapping other: Count? = nil) -> Count {
-            let isNeeded = other.map { overlaps && $0.quorum != .all } ?? false
-            guard 2 * count.of(replicas) <= replicas, isNeeded || 2 * count.of(n) > n else {
+            let number = count.of(n)
+            let overlaps = other.map { $0.quorum != .all && number + $0.of(n) > n } ?? false
+            guard number > 0, 2 * count.of(replicas) <= replicas, overlaps || 2 * number > n else {
                 return count
             }
             return Count(code: Quorum.quorum.code)
@@ -150,8 +150,19 @@ public struct Consistency: Sendable, Equatable {
         var result = self
         result.counts = (
             raised(counts.r, overlapping: counts.w), raised(counts.w, overlapping: counts.r),
-            raised(counts.pr), raised(counts.pw), raised(counts.dw)
+            raised(counts.pr, overlapping: counts.pw), raised(counts.pw, overlapping: counts.pr),
+            raised(counts.dw)
         )
+        return result
+    }
+
+    /// The same with `w=EACH`. A `w` above the majority of a region's `n` replicas becomes `pw`.
+    func inEachRegion(of n: Int) -> Consistency {
+        var result = self
+        result.counts.w = Count(code: Count.each)
+        if counts.w.quorum == .all || counts.w.of(n) > max(n / 2 + 1, counts.pw.of(n)) {
+            result.counts.pw = counts.w
+        }
         return result
     }
 

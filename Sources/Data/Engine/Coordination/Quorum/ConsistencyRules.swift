@@ -28,7 +28,7 @@ public struct ConsistencyRules: Sendable {
     private let tiers: Tiers
     /// From the fewest replicas that a partition has to the most that one has or will have.
     private let replicas: ClosedRange<Int>
-    /// The most replicas that a partition has now.
+    /// The most replicas that a partition has now in one region.
     private let rowSize: Int
     private let isMoving: Bool
     /// Nil in a cluster of one region.
@@ -44,7 +44,7 @@ public struct ConsistencyRules: Sendable {
         let table = topology.placement
         let fewest = table.partitioning.all.lazy.map { table.replicas(of: $0).count }.min()
         replicas = (fewest ?? 1)...max(topology.nMax, table.replicaCount)
-        rowSize = table.replicaCount
+        rowSize = topology.regionalReplicaCount
         isMoving = topology.isMoving
         scopes = topology.regions.areSeveral ? ScopeRules(topology) : nil
     }
@@ -61,7 +61,7 @@ public struct ConsistencyRules: Sendable {
             usual = settings.replaced(by: quorums).among(policy.n ?? n)
         }
         if injected(.lowersQuorumsEarly) { return usual.replaced(by: wanted) }
-        if isMoving, !areRegional {
+        if isMoving {
             let former = formerKeyspaces.map {
                 settings.replaced(by: $0.quorums(of: key) ?? Quorums())
             }
@@ -89,8 +89,13 @@ public struct ConsistencyRules: Sendable {
         guard areRegional else {
             return isMoving || tiers.divide(replicas.upperBound) ? symbolic : numbers
         }
-        if keys.contains(where: { resolve(wanted, for: $0).isEach }) { symbolic.w = .each }
-        return symbolic
+        // No number stands for all replicas of a local key and of a global one.
+        let all = keys.map { resolve(wanted, for: $0) }
+        for name in Quorums.Name.allCases where all.contains(where: { $0.quorums[name] == .all }) {
+            symbolic[name] = .all
+        }
+        guard all.contains(where: \.isEach) else { return symbolic }
+        return settings.replaced(by: symbolic).inEachRegion(of: n).quorums
     }
 
     /// A key of a transaction whose replicas store all its keys. Returns nil, without calling

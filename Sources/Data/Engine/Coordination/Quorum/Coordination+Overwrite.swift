@@ -187,7 +187,7 @@ extension Coordination {
     }
 
     /// Lets a reply leave with the write that it shows, if that write's quorum is also a quorum
-    /// for the read.
+    /// for the read. A read does not wait for other regions.
     mutating func attach(
         _ command: PendingCommand, _ evaluation: Evaluation, to id: UInt64,
         _ context: inout ShardContext
@@ -198,7 +198,7 @@ extension Coordination {
         let deadlineNs = context.atLeastATick(command.deadlineNs)
         let isAttached = writes.rounds.update(id) { round in
             let bounded = command.request.consistency.bounded(by: round.replicas.primaries)
-            guard !round.quorum.isDecided, round.deadlineNs <= deadlineNs,
+            guard !round.quorum.isDecided, round.deadlineNs <= deadlineNs, !round.needsEachRegion,
                 round.quorum.isLikeRead(r: bounded.r, pr: bounded.pr)
             else { return false }
             round.recipients.reads.append((command, reply))

@@ -13,17 +13,15 @@ internal import MartletReplication
 /// The coordinator keeps the hints of remote replicas itself. A fallback node's would count towards
 /// the local quorum, which the other local primaries could then contradict.
 extension Coordination {
-    /// Gives a new command the quorums that its key's scope needs.
+    /// Gives a command the quorums that its key's scope needs. Repeating it changes nothing, unless
+    /// the topology has changed.
     @inline(never)
     static func adaptToRegions(_ request: inout Request, _ context: inout ShardContext) {
         let regions = context.routing.regions
         let reach = regions.reach(of: request.key)
         if reach.region != nil, regions.isJoining, request.key.database != .system {
             // This region's clients must find their writes here once it serves.
-            var each = Quorums()
-            each.w = .each
-            if request.consistency.quorums.w == .all { each.pw = .all }
-            request.consistency = request.consistency.replaced(by: each)
+            request.consistency = request.consistency.inEachRegion(of: regions.n)
         }
         if injected(.keepsNumbersAcrossRegions) { return }
         guard reach.region == nil else { return }
@@ -41,9 +39,7 @@ extension Coordination {
         }
         var needsEach = round.needsEachRegion
         if injected(.answersEachLocally) { needsEach = false }
-        let hasRoom =
-            remoteWrites.count < context.settings.lingeringMax
-            && remoteWrites.bytes <= limits.bytes / 4
+        let hasRoom = hasRoomForRemoteWrite(context)
         var entry = RemoteWrites.Entry(
             key: round.key, record: round.record, replicas: round.replicas,
             sentNs: context.now.monotonicNs, pending: [])
@@ -52,7 +48,7 @@ extension Coordination {
             record: round.record, patienceMs: RemoteWrites.timeoutMs, usesReserve: round.usesReserve
         )
         for node in remote.nodes {
-            // `w=EACH` is bounded by the commands in flight.
+            // While a reply waits for it, a write is bounded by the commands in flight.
             guard hasRoom || needsEach, context.routing.canReach(node) else {
                 keepHint(of: entry, for: node, &context)
                 continue
@@ -65,13 +61,29 @@ extension Coordination {
                 $0 == context.routing.node || context.routing.canReach($0)
             }
             entry.wait = RemoteWrites.Wait(
-                deadlineNs: round.deadlineNs, pending: local + entry.pending)
+                deadlineNs: round.deadlineNs, failureSubject: round.failureSubject,
+                pending: local + entry.pending)
         }
         if needsEach || !entry.pending.isEmpty { remoteWrites.insert(entry, id: id) }
         if injected(.countsRemoteHints), entry.pending.count < remote.nodes.count {
             for node in round.awaitedPrimaries(except: context.routing.node).prefix(1) {
                 noteWritten(id, by: node, isDurable: true, &store, &context)
             }
+        }
+    }
+
+    private func hasRoomForRemoteWrite(_ context: borrowing ShardContext) -> Bool {
+        remoteWrites.count < context.settings.lingeringMax && remoteWrites.bytes <= limits.bytes / 4
+    }
+
+    /// No reply waits for the write any more, so the bounds of all other remote writes apply.
+    private mutating func endWait(_ id: UInt64, _ context: inout ShardContext) {
+        guard let entry = remoteWrites[id] else { fatalError("a wait has outlived its write") }
+        let hasRoom = hasRoomForRemoteWrite(context)
+        for node in entry.pending where !hasRoom { keepHint(of: entry, for: node, &context) }
+        remoteWrites.update(id) { entry in
+            entry.wait = nil
+            if !hasRoom { entry.pending = [] }
         }
     }
 
@@ -103,18 +115,32 @@ extension Coordination {
         return isRemote
     }
 
+    /// A node has refused the write. Returns whether it is a remote replica.
+    ///
+    /// - Parameter isNoReplica: it does not hold the key. For a move's companion that counts as
+    ///   stored, as it does in the round.
+    @inline(never)
+    mutating func noteRefusalInRegions(
+        _ id: UInt64, by node: NodeNumber, isNoReplica: Bool, _ context: inout ShardContext
+    ) -> Bool {
+        let isExcused = isNoReplica && remoteWrites[id]?.replicas.remote?.companion == node
+        return noteInRegions(id, isStored: isExcused, by: node, &context)
+    }
+
     /// The round has been decided. Returns whether the reply is now up to the other regions.
     @inline(never)
     mutating func waitsForRegions(
         _ id: UInt64, _ recipients: WriteRound.Recipients, isAcknowledged: Bool,
         _ context: inout ShardContext
     ) -> Bool {
-        let waits = remoteWrites.update(id) { entry in
-            if isAcknowledged { entry.wait?.recipients = recipients } else { entry.wait = nil }
-            return entry.wait != nil
+        guard remoteWrites[id]?.wait != nil else { return false }
+        guard isAcknowledged else {
+            endWait(id, &context)
+            return false
         }
-        guard waits == true else { return false }
-        remoteWrites.commandCount += 1 + recipients.reads.count
+        invariant(recipients.reads.isEmpty, "a read waits for other regions")
+        remoteWrites.update(id) { $0.wait?.recipients = recipients }
+        remoteWrites.commandCount += 1
         reviewWait(id, &context)
         return true
     }
@@ -131,13 +157,14 @@ extension Coordination {
         {
             return
         }
-        remoteWrites.update(id) { $0.wait = nil }
-        remoteWrites.commandCount -= 1 + recipients.reads.count
+        endWait(id, &context)
+        remoteWrites.commandCount -= 1
         guard let missing else { return acknowledge(recipients, &context) }
-        let error = CoordinationError.noRegionQuorum(missing.count, of: missing.required, .unknown)
-        for origin in [recipients.origin] + recipients.reads.map(\.command.request.origin) {
-            rejectForQuorum(origin, error, &context)
+        if let subject = wait.failureSubject {
+            replies.failedWrites.noteFailure(of: subject, nowNs: context.now.monotonicNs)
         }
+        let error = CoordinationError.noRegionQuorum(missing.count, of: missing.required, .unknown)
+        rejectForQuorum(recipients.origin, error, &context)
     }
 
     /// Times out waits, and turns the oldest writes into hints if they cannot be acknowledged.
@@ -153,7 +180,7 @@ extension Coordination {
             if nowNs >= wait.deadlineNs { reviewWait(id, &context) }
             if remoteWrites[id]?.wait != nil { remoteWrites.waiting.append(id) }
         }
-        for _ in 0..<context.settings.endingsMax / 2 {
+        for _ in 0..<max(1, context.settings.endingsMax / 2) {
             guard let id = remoteWrites.oldestID, let entry = remoteWrites[id], entry.wait == nil
             else { return }
             let isLate = nowNs >= entry.sentNs + UInt64(RemoteWrites.timeoutMs) * 1_000_000
@@ -170,13 +197,13 @@ extension Coordination {
     mutating func interruptRemoteWrites(_ change: Routing.Change, _ context: inout ShardContext) {
         for (id, entry) in remoteWrites.all where change.concerns(entry.replicas) {
             if let recipients = entry.wait?.recipients {
-                remoteWrites.commandCount -= 1 + recipients.reads.count
-                undone += recipients.reads.map(\.command)
+                remoteWrites.commandCount -= 1
                 respond(to: recipients.origin, CoordinationError.abandoned, &context)
             }
-            remoteWrites.update(id) { entry in
-                entry.wait = nil
-                if change.isFlush { entry.pending = [] }
+            if change.isFlush {
+                remoteWrites.update(id) { ($0.wait, $0.pending) = (nil, []) }
+            } else if entry.wait != nil {
+                endWait(id, &context)
             }
         }
     }

@@ -100,7 +100,7 @@ extension Coordination {
             whole: ObjectPatch.isPatch(record) ? store.snapshotForHint(handle, context) : nil
         )
         if let remote = replicas.remote {
-            round.needsEachRegion = command.request.consistency.isEach || remote.needsEachRegion
+            round.needsEachRegion = remote.areAwaited(isEach: command.request.consistency.isEach)
         }
         round.isPartial = needs.isPartial || needs.consumes
         round.fitsHint = WriteOutlook.fitsHint(needs, size: size, context)

@@ -16,7 +16,11 @@ extension Coordination {
         _ id: UInt64, at node: NodeNumber, isNoReplica: Bool = false, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if !remoteWrites.isEmpty, noteInRegions(id, isStored: false, by: node, &context) { return }
+        if !remoteWrites.isEmpty,
+            noteRefusalInRegions(id, by: node, isNoReplica: isNoReplica, &context)
+        {
+            return
+        }
         // A late response.
         guard let round = writes.rounds[id], let place = round.place(of: node) else { return }
         guard isNoReplica, round.replicas.primaries..<round.replicas.holders ~= place else {
@@ -159,10 +163,8 @@ extension Coordination {
 
     @inline(never)
     mutating func noteFailedWrite(_ id: UInt64, _ now: Now) {
-        guard let round = writes.rounds[id], round.isPartial else { return }
-        replies.failedWrites.noteFailure(
-            of: FailedWrites.subject(round.key.position, round.quorum.requirement),
-            nowNs: now.monotonicNs)
+        guard let subject = writes.rounds[id]?.failureSubject else { return }
+        replies.failedWrites.noteFailure(of: subject, nowNs: now.monotonicNs)
     }
 }
 

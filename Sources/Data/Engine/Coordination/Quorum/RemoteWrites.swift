@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletPeerProtocol
 internal import MartletRecords
 
 /// Writes on their way to other regions.
@@ -10,6 +11,8 @@ struct RemoteWrites: Sendable {
     /// A write that needs a majority in every region.
     struct Wait: Sendable {
         let deadlineNs: UInt64
+        /// See `WriteRound.failureSubject`.
+        let failureSubject: UInt64?
         /// The holders, local and remote, that have not responded, and those that have stored it.
         var pending: [NodeNumber]
         var stored: [NodeNumber] = []
@@ -45,6 +48,14 @@ struct RemoteWrites: Sendable {
     /// Includes those that have ended behind an older one, so that it bounds the memory.
     var count: Int { order.count }
     var oldestID: UInt64? { order.first }
+
+    /// The oldest topology under which a write still waits for other regions.
+    var oldestEpoch: UInt64 {
+        waiting.reduce(.max) { epoch, id in
+            guard let entry = entries[id], entry.wait != nil else { return epoch }
+            return min(epoch, entry.replicas.view.epoch)
+        }
+    }
 
     /// In the order of sending. Visits every entry.
     var all: [(id: UInt64, entry: Entry)] {

@@ -81,6 +81,12 @@ struct WriteRound: InFlight {
     var isAnswered: Bool { quorum.isDecided && !isHeld }
     var commandCount: Int { 1 + recipients.reads.count }
 
+    /// What `FailedWrites` must know if it fails; nil if that is nothing.
+    var failureSubject: UInt64? {
+        guard isPartial else { return nil }
+        return FailedWrites.subject(key.position, quorum.requirement, inEachRegion: needsEachRegion)
+    }
+
     /// Nil if it is no longer known.
     var command: PendingCommand? {
         guard let replay else { return nil }

@@ -35,6 +35,8 @@ struct CorruptionRepair: MaintenanceJob {
         let key: ObjectKey
         /// How many other replicas have to send their copies.
         let needed: Int
+        /// How many more of this region have to, if the key's writes can be acknowledged there.
+        var missingNear: Int
         /// How many have not said that their copy is corrupt, too.
         var intact: Int
         /// Whether background work waits for it.
@@ -48,7 +50,9 @@ struct CorruptionRepair: MaintenanceJob {
         var outlines: [(node: NodeNumber, context: CausalContext)] = []
 
         var hasAllIntactCopies: Bool { copies > 0 && copies == intact }
-        var isEnough: Bool { copies >= needed || hasAllIntactCopies && isBackground }
+        var isEnough: Bool {
+            copies >= needed && missingNear <= 0 || hasAllIntactCopies && isBackground
+        }
     }
 
     /// Healthy replicas respond within a tick.
@@ -165,12 +169,21 @@ struct CorruptionRepair: MaintenanceJob {
             return store.abandonRepair(of: key, Object(), copies: 0, &context)
         }
         var needed = min(others.count, replicas.primaries / 2 + 1)
+        var neededNear = 0
+        if case let regions = context.routing.regions, regions.areSeveral {
+            let (reach, near) = (regions.reach(of: key), others.count { !regions.isRemote($0) })
+            if reach.region != nil || reach.needsEachRegion {
+                neededNear = min(near, (near + 1) / 2 + 1)
+            }
+            if neededNear > 0, !reach.needsEachRegion { needed = neededNear }
+        }
         if injected(.healsFromOne) { needed = 1 }
         let nowNs = context.now.monotonicNs
         let deadlineNs =
             isRetry ? nowNs + Self.retryTimeoutNs : min(earliestNs, nowNs + Self.timeoutNs)
         let repair = Repair(
-            key: key, needed: needed, intact: others.count, isBackground: isBackground,
+            key: key, needed: needed, missingNear: neededNear, intact: others.count,
+            isBackground: isBackground,
             isRetry: isRetry)
         let message = FetchRequest(PeerKey(key), timeoutMs: context.remainingMs(until: deadlineNs))
             .message(id: repairs.issue(repair, to: reachable, deadlineNs: deadlineNs))
@@ -192,10 +205,12 @@ struct CorruptionRepair: MaintenanceJob {
         if context.routing.flushStamp > .zero {
             object?.dropEntries(upTo: context.routing.flushStamp)
         }
+        let isNear = !context.routing.regions.isRemote(response.node)
         let entry = repairs.accept(response.id, from: response.node) { repair in
             if response.message.refusal == .unreadable { repair.intact -= 1 }
             if let object {
                 repair.copies += 1
+                if isNear { repair.missingNear -= 1 }
                 if object.cellGeneration == nil {
                     _ = repair.object.merge(object)
                 } else {

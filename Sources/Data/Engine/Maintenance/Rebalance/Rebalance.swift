@@ -21,6 +21,7 @@ struct Rebalance: MaintenanceJob {
     private var source = StreamSource()
     private var moves = MoveVerifications()
     private var lastCopies = LastCopyChecks()
+    private var survivors = SurvivorChecks()
     private var modeCheck = ModeChangeCheck()
     private var cleanup = Cleanup()
     private var epoch: UInt64 = 0
@@ -50,7 +51,15 @@ struct Rebalance: MaintenanceJob {
         }
         var drainedEpoch = min(context.routing.epoch, inFlight.oldestEpoch)
         if injected(.skipsDrain) { drainedEpoch = context.routing.epoch }
-        let checkedEpoch = lastCopies.settledEpoch(pairs, store.trees, context.routing)
+        var checkedEpoch = min(
+            lastCopies.settledEpoch(pairs, store.trees, context.routing),
+            survivors.settledEpoch(pairs, context.routing))
+        // After a start, the checks are not known until the first tick.
+        if epoch == 0,
+            context.routing.transfers.contains(where: { SurvivorChecks.isNeeded(for: $0, context) })
+        {
+            checkedEpoch = 0
+        }
         let modesEpoch = min(
             inFlight.logsSettledEpoch(context.routing), modeCheck.settledEpoch(pairs, context))
         var progress = MoveProgress(
@@ -70,8 +79,10 @@ struct Rebalance: MaintenanceJob {
         _ pairs: ReplicaPairs, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         moves.tick(pairs, store, &context)
-        for (partition, sinceNs) in lastCopies.tick(&store.trees, context) + modeCheck.tick(context)
-        {
+        let due =
+            lastCopies.tick(&store.trees, context) + modeCheck.tick(context)
+            + survivors.tick(nowNs: context.now.monotonicNs)
+        for (partition, sinceNs) in due {
             outbox.post(.antiEntropy(.compare(partition, sinceNs: sinceNs)), &context)
         }
     }
@@ -108,6 +119,7 @@ struct Rebalance: MaintenanceJob {
 
     private mutating func followMoves(_ context: inout ShardContext) {
         epoch = context.routing.epoch
+        survivors.follow(context)
         let nowNs = context.now.monotonicNs
         for partition in moves.follow(context) {
             outbox.post(.antiEntropy(.compare(partition, sinceNs: nowNs)), &context)

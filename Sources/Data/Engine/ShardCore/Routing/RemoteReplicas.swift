@@ -8,13 +8,16 @@ final class RemoteReplicas: Sendable {
     /// `w=EACH` needs a majority of each: a region's primaries, and during a move also those that
     /// it has at the other end.
     let groups: [[NodeNumber]]
-    /// Whether every write needs that.
-    let needsEachRegion: Bool
+    /// The holder, in any region, that a move writes to but does not read.
+    let companion: NodeNumber?
+    /// Whether every write needs these majorities.
+    private let needsEachRegion: Bool
 
     init(
         row: ArraySlice<NodeNumber>, _ transfer: Transfer?, _ reach: RegionMap.Reach,
         _ regions: RegionMap
     ) {
+        self.companion = transfer?.companion
         let companion = [transfer?.companion].compactMap(\.self)
         nodes = (row + companion).filter {
             reach.region != nil && regions.region(of: $0) != reach.region
@@ -30,6 +33,9 @@ final class RemoteReplicas: Sendable {
         }
         (self.groups, needsEachRegion) = (groups, reach.needsEachRegion)
     }
+
+    /// Whether a write needs a majority of each group.
+    func areAwaited(isEach: Bool) -> Bool { isEach || needsEachRegion }
 
     /// The first group of which no majority counts; nil if every group has one.
     func shortfall(counting isCounted: (NodeNumber) -> Bool) -> (count: Int, required: Int)? {

@@ -311,9 +311,11 @@ struct Routing: Sendable {
         let spare = members.count { isInside($0) && !regions.witnesses.contains($0) } - row.count
         let fallbacks = table.fallbacks(
             of: partition, count: min(ReplicaSet.fallbacksMax, spare), where: isInside)
+        var transfer = all.transfer?.verifier.map(isInside) == true ? all.transfer : nil
+        // A region that gives up its last replica has no second set to form a quorum in.
+        if transfer?.companion == nil, row == [transfer?.counterpart] { transfer = nil }
         return ReplicaSet(
-            of: partition, in: partitioning, primaries: row, fallbacks: fallbacks,
-            all.transfer?.verifier.map(isInside) == true ? all.transfer : nil,
+            of: partition, in: partitioning, primaries: row, fallbacks: fallbacks, transfer,
             remote: RemoteReplicas(row: all.primaries, all.transfer, reach, regions),
             by: view(of: partition), for: node, isUnverified: unverified.withholds(partition))
     }
@@ -528,7 +530,7 @@ struct Routing: Sendable {
 
     /// The first region in which no majority can be reached, if a write needs one in each.
     func regionShortfall(of replicas: ReplicaSet, isEach: Bool) -> (count: Int, required: Int)? {
-        guard let remote = replicas.remote, isEach || remote.needsEachRegion else { return nil }
+        guard let remote = replicas.remote, remote.areAwaited(isEach: isEach) else { return nil }
         return remote.shortfall { $0 == node || canReach($0) }
     }
 
