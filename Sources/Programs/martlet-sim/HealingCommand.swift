@@ -1,5 +1,4 @@
 internal import MartletEssentials
-internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletSimulator
 
@@ -20,12 +19,7 @@ struct HealingCommand {
             case "--json": wantsJSON = true
             case "--nodes":
                 nodes = try StudyOptions.numbers(name, rest.popFirst(), 3...Self.nodesMax)
-            case "--partitions":
-                let range = Partitioning.countMin...Partitioning.countMax
-                partitions = try StudyOptions.numbers(name, rest.popFirst(), range)
-                guard partitions.allSatisfy({ Partitioning.isValid(count: $0) }) else {
-                    throw .usage("'--partitions' takes powers of two")
-                }
+            case "--partitions": partitions = try StudyOptions.partitions(rest.popFirst())
             default: throw .usage("unknown option '\(name)'")
             }
         }

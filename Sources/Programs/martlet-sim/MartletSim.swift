@@ -25,6 +25,10 @@ internal import MartletSimulator
             try MovesCommand(arguments.dropFirst()).run()
             return .done
         }
+        if arguments.first == "regions" {
+            try RegionsCommand(arguments.dropFirst()).run()
+            return .done
+        }
         let options = try Options(arguments)
         if options.wantsHelp || options.wantsVersion {
             let version = Build.versionLine(of: "martlet-sim")

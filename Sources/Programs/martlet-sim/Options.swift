@@ -37,6 +37,7 @@ struct Options: Sendable, Equatable {
                martlet-sim detector [--nodes N,...] [--loss PERCENT] [--json]
                martlet-sim healing [--nodes N,...] [--partitions Q,...] [--json]
                martlet-sim moves [--nodes N] [--partitions Q] [--json]
+               martlet-sim regions [--regions R,...] [--nodes N,...] [--partitions Q,...] [--json]
 
         Runs whole clusters of Martlet's engine in one process, in virtual time, with faults
         injected into networks, disks, clocks and processes. Each run is drawn from one seed,
@@ -57,6 +58,7 @@ struct Options: Sendable, Equatable {
                             histories are strictly serializable
           --queries         only run cluster-wide jobs under faults, and check their results
           --atomicity       only run transactions on strict keys under faults
+          --regions         give every run two or three regions, and a WAN between them
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone, and print its last events if a rule is broken
@@ -82,6 +84,10 @@ struct Options: Sendable, Equatable {
         'moves' measures rebalancing plans (default: 1000 nodes, 16384 partitions): planning time,
         vnodes moved and bytes written to the Raft log. No data is copied: a node is assumed to
         receive one vnode per second.
+
+        'regions' measures the traffic between regions when idle and per write, and the time to
+        converge after a cut (default: 5 regions of 50 nodes and 1024 partitions, which take
+        minutes).
 
         Exit status: 0 no checker failed (or, with --bugs, every bug was found), 1 otherwise,
         2 wrong usage.
@@ -185,7 +191,9 @@ struct Options: Sendable, Equatable {
 }
 
 extension Options {
-    private static let emphases = ["--races", "--linearizable", "--queries", "--atomicity"]
+    private static let emphases = [
+        "--races", "--linearizable", "--queries", "--atomicity", "--regions",
+    ]
 
     private var emphasisConflicts: [(String, String)] {
         guard let emphasis else { return [] }
@@ -201,6 +209,7 @@ extension Options {
         case "--linearizable": try SimulationResult(logging: seed, eventsMax: eventsMax)
         case "--queries": try SimulationResult(querying: seed, eventsMax: eventsMax)
         case "--atomicity": try SimulationResult(transacting: seed, eventsMax: eventsMax)
+        case "--regions": try SimulationResult(acrossRegions: seed, eventsMax: eventsMax)
         default: try SimulationResult(running: seed, eventsMax: eventsMax)
         }
     }

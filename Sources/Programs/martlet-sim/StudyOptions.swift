@@ -1,3 +1,4 @@
+internal import MartletPlacement
 internal import MartletPlatform
 
 /// What the commands that measure parts of a cluster alone have in common.
@@ -15,5 +16,14 @@ enum StudyOptions {
             throw .usage("'\(name)' takes numbers \(bounds), with commas between them")
         }
         return numbers
+    }
+
+    static func partitions(_ text: String?) throws(Failure) -> [Int] {
+        let counts = try numbers(
+            "--partitions", text, Partitioning.countMin...Partitioning.countMax)
+        guard counts.allSatisfy({ Partitioning.isValid(count: $0) }) else {
+            throw .usage("'--partitions' takes powers of two")
+        }
+        return counts
     }
 }

@@ -19,6 +19,7 @@ extension Cluster {
             .among(keyspace?.n ?? n)
         let held = topology.map { consistency.heldBack(of: key, $0, options.consistency) }
         consistency = consistency.replaced(by: held ?? Quorums()).replaced(by: wanted.quorums)
+        if let topology { consistency = consistency.adapted(to: key, topology) }
         if let timeoutMs = wanted.timeoutMs { consistency.timeoutMs = UInt32(timeoutMs) }
         return (consistency, keyspace != nil, topology?.epoch ?? .max)
     }
@@ -28,11 +29,12 @@ extension Consistency {
     /// What holds instead of lesser numbers while the key has more replicas than its n.
     fileprivate func heldBack(of key: ObjectKey, _ topology: Topology, _ settings: Self) -> Quorums
     {
+        guard topology.isMoving else { return Quorums() }
         let stored = min(
-            topology.tiers.counts.count(of: key.bytes), topology.placement.replicaCount)
+            topology.tiers.counts.count(of: key.bytes), topology.regionalReplicaCount)
         var held = Quorums()
         let wanted = topology.n(of: key.bytes)
-        guard topology.isMoving, stored > wanted, r + w > wanted else { return held }
+        guard stored > wanted, r + w > wanted else { return held }
         var least = among(stored)
         if least.r <= stored / 2 { held.r = .quorum }
         if least.w <= stored / 2 { held.w = .quorum }

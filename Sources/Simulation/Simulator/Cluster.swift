@@ -82,6 +82,8 @@ final class Cluster {
     private var schedule = Schedule<Happening>()
     var nodes: [Machine] = []
     var network = Network()
+    /// Nil in a cluster of one region.
+    var wideArea: WideArea?
     var trace = Trace()
     var clients = Clients()
     var connectionCount = 0
@@ -102,6 +104,8 @@ final class Cluster {
     var graves: [ObjectKey: Object] = [:]
     /// Told of everything, as it happens.
     var observer: ((Observation) -> Void)?
+    /// Called after each tick of the nodes, also while a caller waits.
+    var onTick: (() -> Void)?
     /// A hash of everything that has happened, and when.
     private(set) var fingerprint: UInt64 = 0
     /// What was counted in lives that have ended.
@@ -120,6 +124,7 @@ final class Cluster {
     init(_ options: Options = Options()) throws {
         self.options = options
         weather = options.weather
+        wideArea = options.regions.map(WideArea.init)
         random = SeededRandom(seed: options.seed)
         let topology = try TopologyStore.shared.topology(options)
         placement = topology.placement
@@ -153,7 +158,7 @@ final class Cluster {
     /// A node that has a disk and is part of no cluster.
     func addNode() {
         let index = nodes.count + 1
-        let description = Self.description(index, zones: options.zones)
+        let description = Self.description(index, options)
         nodes.append(Machine(description, index: index, shards: options.shards))
     }
 
@@ -297,6 +302,7 @@ final class Cluster {
             if ticksDetector { governance.tickDetector(index) }
             if ticksClock { governance.tickClock(index) }
         }
+        onTick?()
         if ticks.isMultiple(of: 10) { observer?(.sampled) }
         if !options.acknowledgesDurable, ticks % 100 == 0 {
             for index in nodes.indices.map({ $0 + 1 }) { sync(index) }
@@ -339,6 +345,12 @@ final class Cluster {
     }
 
     // MARK: Members
+
+    static func description(_ index: Int, _ options: Options) -> MemberDescription {
+        var description = description(index, zones: options.zones)
+        if let layout = options.regions { description.site = layout.site(of: index) }
+        return description
+    }
 
     static func description(_ index: Int, zones: Int = 0) -> MemberDescription {
         MemberDescription(

@@ -67,6 +67,8 @@ struct ClusterOptions {
     var recoversTransactions = true
     /// The setting `notify-keyspace-events`.
     var keyEventClasses: KeyEventClasses = []
+    /// Nil for a cluster of one region.
+    var regions: RegionLayout?
 
     var sessionSettings: SessionSettings {
         var settings = SessionSettings()

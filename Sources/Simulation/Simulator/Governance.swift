@@ -155,7 +155,7 @@ struct Governance {
 
     /// Lets the first voters make the others voters, too.
     func formElectorate() {
-        let wanted = min(cluster.options.nodes, Electorate.votersMax)
+        let wanted = cluster.voterCount
         for _ in 0..<100 {
             let statuses = cluster.nodes.indices.compactMap { status(of: $0 + 1) }
             if statuses.allSatisfy({ $0.leader != nil && $0.voters.count == wanted }) { break }

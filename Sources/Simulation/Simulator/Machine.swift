@@ -117,9 +117,10 @@ final class Machine {
         self.shards = shards
     }
 
-    /// Node 1 is A.
+    /// Node 1 is A. Those after Z go by their numbers.
     static func name(_ index: Int) -> String {
-        String(decoding: [UInt8(ascii: "A") + UInt8(index - 1)], as: UTF8.self)
+        guard index <= 26 else { return "\(index)" }
+        return String(decoding: [UInt8(ascii: "A") + UInt8(index - 1)], as: UTF8.self)
     }
 
     static func index(_ name: String) -> Int? {

@@ -51,6 +51,7 @@ extension Mail {
     ///   may be led around for ever.
     private func seek(_ sought: Int, from index: Int, hops: Int = 0) {
         guard hops < cluster.nodes.count, areConnected(index, sought), !reaches(index, sought),
+            cluster.wideArea?.isSilent(between: index, and: sought) != true,
             let process = cluster[index].process
         else { return }
         let tries = process.tries[sought] ?? 0

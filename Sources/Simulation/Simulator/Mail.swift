@@ -52,6 +52,7 @@ struct Mail {
         }
         cluster.trace.note(message, from: index, to: target)
         cluster.noteFallback(message, to: target)
+        if cluster.options.regions != nil { cluster.noteLock(message, by: index, shard: shard) }
         // What has to leave in another frame leaves later.
         let state = process.shards[shard]
         var place = state.outbox.lastIndex {
@@ -103,6 +104,7 @@ struct Mail {
     /// Returns when the message arrives, or what is given where it does not.
     @discardableResult
     func dispatch(_ envelope: Network.Envelope, notBeforeNs leastNs: UInt64 = 0) -> UInt64 {
+        if cluster.wideArea?.loses(envelope, &cluster.random) == true { return leastNs }
         switch cluster.network.rules[Network.Way(from: envelope.from, to: envelope.to)] {
         case .lose: return leastNs
         case .hold:
@@ -125,7 +127,8 @@ struct Mail {
     func planArrival(_ envelope: Network.Envelope, notBeforeNs leastNs: UInt64 = 0) -> UInt64 {
         let isStraggler = cluster.random.happens(oneIn: cluster.weather.stragglerOneIn)
         let ms = isStraggler ? Weather.stragglerMsMax : cluster.weather.messageMs
-        let delayNs = cluster.random.durationNs(upToMs: ms)
+        let delayNs =
+            cluster.random.durationNs(upToMs: ms) + (cluster.wideArea?.delayNs(of: envelope) ?? 0)
         cluster.slowestMessageNs = max(cluster.slowestMessageNs, delayNs)
         var arrivalNs = max(cluster.timeNs + delayNs, leastNs)
         if cluster.weather.keepsOrder {

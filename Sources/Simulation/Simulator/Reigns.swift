@@ -35,6 +35,27 @@ struct Reigns {
         reigns.map(\.topology).filter { $0.epoch >= epoch }
     }
 
+    var newest: Topology? { reigns.last?.topology }
+
+    func contains(where predicate: (Topology) -> Bool) -> Bool {
+        reigns.contains { predicate($0.topology) }
+    }
+
+    /// Those by which the operation can have been carried out so far, ascending.
+    func topologies(since operation: History.Operation) -> [Topology] {
+        since(operation).map(\.topology)
+    }
+
+    /// Whether regions may have changed the numbers that it needs since it began.
+    func haveRegionsChanged(since operation: History.Operation) -> Bool {
+        let all = since(operation)
+        return all.contains {
+            $0.topology.regions.areSeveral != all.first?.topology.regions.areSeveral
+                || $0.topology.isChangingScope(of: operation.key)
+                || $0.topology.isInJoiningRegion(operation.node)
+        }
+    }
+
     /// Whether its key was on its way to other replicas at any time since it began.
     func hasMoved(since operation: History.Operation) -> Bool {
         since(operation).contains { $0.topology.replicas(of: operation.key).transfer != nil }
@@ -42,7 +63,8 @@ struct Reigns {
 
     /// The periods in which quorum reads of one key need not be monotonic: from a write of unknown
     /// outcome that a move's verification may have missed, until reads ask only the new replicas.
-    /// Such a write can be on a majority of one replica set and not of the other.
+    /// Such a write can be on a majority of one replica set and not of the other. The same holds
+    /// for the two scopes of a key that changes its scope.
     func unverifiedWritePeriods(_ operations: [History.Operation]) -> [Range<UInt64>] {
         operations.filter(\.isWriteOfUnknownOutcome).compactMap { write in
             let timeoutNs = UInt64(write.consistency.timeoutMs) * 1_000_000
@@ -50,6 +72,8 @@ struct Reigns {
             func isSwitching(_ reign: Reign) -> Bool {
                 let stage = reign.topology.replicas(of: write.key).transfer?.stage
                 return stage == .filling || stage == .serving
+                    || reign.topology.regions.scopeChange?.stage != .widening
+                        && reign.topology.isChangingScope(of: write.key)
             }
             let move = since(write).drop { !isSwitching($0) }
             guard let first = move.first, first.sinceNs <= endedNs else { return nil }
@@ -66,8 +90,12 @@ struct Reigns {
     }
 
     /// How few and how many replicas the key has had since an operation began; ever, for nil.
+    ///
+    /// Of a local key, only those count in the operation's region, or in the first for nil.
     func replicaCounts(of key: ObjectKey, since operation: History.Operation?) -> ClosedRange<Int> {
-        let counts = since(operation).map { $0.topology.replicas(of: key).primaries.count }
+        let counts = since(operation).map {
+            $0.topology.quorumSize(of: key, at: operation?.node ?? 1)
+        }
         return (counts.min() ?? 1)...(counts.max() ?? 1)
     }
 }

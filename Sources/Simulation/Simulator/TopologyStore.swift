@@ -10,13 +10,18 @@ final class TopologyStore: Sendable {
 
     func topology(_ options: Cluster.Options) throws -> Topology {
         let level = Int(options.featureLevel.rawValue)
-        let shape = [options.nodes, options.n, options.partitions, options.zones, level]
+        let shape =
+            [options.nodes, options.n, options.partitions, options.zones, level]
+            + (options.regions?.shape ?? [])
         if let known = made.withLock({ $0[shape] }) { return known }
         var topology = Topology.founded(
-            by: Cluster.description(1, zones: options.zones), clusterID: Cluster.clusterID,
+            by: Cluster.description(1, options), clusterID: Cluster.clusterID,
             n: options.n, partitions: options.partitions, featureLevel: options.featureLevel)
         for index in 2..<max(2, options.nodes + 1) {
-            let change = TopologyChange.join(Cluster.description(index, zones: options.zones))
+            let change = TopologyChange.join(Cluster.description(index, options))
+            topology = try topology.applying(change, clusterIsEmpty: true)
+        }
+        for change in options.regions?.founding ?? [] {
             topology = try topology.applying(change, clusterIsEmpty: true)
         }
         made.withLock { [topology] in $0[shape] = topology }

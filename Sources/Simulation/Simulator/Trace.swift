@@ -153,10 +153,11 @@ struct Trace {
             switch try ControlMessage(decoding: bytes) {
             case .joinRequest: return "let me join"
             case .propose(_, .join): return "propose a join"
-            case .propose(_, .setKeyspace(let prefix, let quorums, let n, let mode, _)):
+            case .propose(_, .setKeyspace(let prefix, let quorums, let n, let mode, _, let scope)):
                 let replicas =
                     (n.map { " n \($0.number ?? 0)" } ?? "")
                     + (mode.map { " \($0.mode?.rawValue ?? "default")" } ?? "")
+                    + (scope.map { " scope \($0.scope?.name ?? "default")" } ?? "")
                 return "propose keyspace \(Text.show(prefix)): \(quorums)\(replicas)"
             case .propose(_, .unsetKeyspace(let prefix)):
                 return "propose no keyspace \(Text.show(prefix))"

@@ -10,6 +10,9 @@ internal import MartletRecords
 /// A write is acknowledged only when w replicas hold it, pw of them primaries, dw of them past an
 /// fsync; with `wal-sync always` all of them past one.
 ///
+/// Only its own region counts for a local key. With `w=EACH`, and while the key's scope changes, a
+/// majority of the primaries in each region holds it too.
+///
 /// It looks at the disks at the very moment of the answer.
 final class AcknowledgementChecker: Checker {
     let rule = Rule.acknowledgements
@@ -67,10 +70,17 @@ final class AcknowledgementChecker: Checker {
         of operation: History.Operation, _ dots: [Dot], by topology: Topology, in cluster: Cluster
     ) -> String? {
         let holders = topology.replicas(of: operation.key).holders
-        for replicas in topology.replicas(of: operation.key).writtenSets {
+        let consistency = operation.consistency.adapted(to: operation.key, topology)
+        for all in topology.replicas(of: operation.key).writtenSets {
+            if let lack = lackInRegions(of: operation, dots, among: all, by: topology, in: cluster)
+            {
+                return lack
+            }
+            let replicas = topology.counted(
+                all, for: operation.key, at: Int(dots[0].actor.node.rawValue))
             let copies = Copies(
                 of: operation.key, dots, among: replicas, holders: holders, in: cluster)
-            let required = operation.consistency.bounded(by: replicas.count)
+            let required = consistency.bounded(by: replicas.count)
             if copies.stored < required.w {
                 return "is on \(copies.stored) nodes, w is \(required.w)"
             }
@@ -80,6 +90,23 @@ final class AcknowledgementChecker: Checker {
             if copies.durable < required.dw {
                 return "is synced on \(copies.durable), dw is \(required.dw)"
             }
+        }
+        return nil
+    }
+
+    private func lackInRegions(
+        of operation: History.Operation, _ dots: [Dot], among all: [NodeNumber],
+        by topology: Topology, in cluster: Cluster
+    ) -> String? {
+        guard topology.regions.areSeveral,
+            operation.consistency.quorums.w == .each || topology.isChangingScope(of: operation.key)
+        else { return nil }
+        for region in topology.regions.all where region.state != .leaving {
+            let replicas = all.filter { topology.member($0)?.region == region.name }
+            let count = Copies(of: operation.key, dots, among: replicas, holders: all, in: cluster)
+                .primaries
+            guard !replicas.isEmpty, 2 * count <= replicas.count else { continue }
+            return "is on \(count) of \(replicas.count) primaries in \(region.name)"
         }
         return nil
     }

@@ -63,7 +63,7 @@ final class ChangeChecker: Checker {
                 guard !keyspaces.contains(where: { $0.1.show(change) }) else { continue }
                 scene.fail(self, "this was accepted and is in no topology: \(change)")
             case .join, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer, .split,
-                .replicate, .finalize, .setUser, .deleteUsers, .setDatabase, .setBound:
+                .replicate, .finalize, .setUser, .deleteUsers, .setDatabase, .setBound, .region:
                 break
             }
         }
@@ -75,9 +75,10 @@ extension Keyspaces {
     fileprivate func show(_ change: TopologyChange) -> Bool {
         switch change {
         case .unsetKeyspace(let prefix): return self[prefix] == nil
-        case .setKeyspace(let prefix, let wanted, let n, let mode, _, _):
+        case .setKeyspace(let prefix, let wanted, let n, let mode, _, let scope):
             guard let quorums = self[prefix]?.quorums, n == nil || n?.number == self[prefix]?.n,
-                mode == nil || mode?.mode == self[prefix]?.mode
+                mode == nil || mode?.mode == self[prefix]?.mode,
+                scope == nil || scope?.scope == self[prefix]?.scope
             else { return false }
             return Quorums.Name.allCases.allSatisfy { name in
                 guard let quorum = wanted[name] else { return true }

@@ -182,7 +182,9 @@ final class CollectionChecker: Checker {
     private func hasSeen(_ later: History.Operation, _ earlier: History.Operation, _ scene: Scene)
         -> Bool
     {
-        guard earlier.isAcknowledged, earlier.endedNs ?? .max < later.startedNs else {
+        guard earlier.isAcknowledged, earlier.endedNs ?? .max < later.startedNs,
+            scene.sharesQuorums(earlier), scene.sharesQuorums(later)
+        else {
             return false
         }
         let counts = scene.cluster.reigns.replicaCounts(of: later.key, since: nil)

@@ -19,6 +19,15 @@ struct Damage {
         case eviction
     }
 
+    struct LostRegion {
+        let name: String
+        /// Whether it had more than half of some partition's replicas.
+        let hadMajority: Bool
+        let timeNs: UInt64
+        /// Its nodes, and the keys that each had. The sets are never iterated.
+        fileprivate let nodes: [(node: Int, keys: Set<ObjectKey>)]
+    }
+
     private struct Event {
         var node: Int
         var cause: Cause
@@ -31,6 +40,7 @@ struct Damage {
     private var corrupted: [Int: Set<ObjectKey>] = [:]
     /// A member that was lost for good, and the keys that it shared with others. Never iterated.
     private var lostMember: (node: Int, keys: Set<ObjectKey>, timeNs: UInt64)?
+    private(set) var lostRegion: LostRegion?
     /// When a write of each key was first gone from every disk, after two disks had failed. Never
     /// iterated.
     private var erasedNs: [ObjectKey: UInt64] = [:]
@@ -46,6 +56,15 @@ struct Damage {
     /// Its copy of such a key counts as lost only once another disk loses that key, too.
     mutating func noteLostMember(_ node: Int, keys: [ObjectKey], atNs timeNs: UInt64) {
         lostMember = (node, Set(keys), timeNs)
+    }
+
+    /// The same for all nodes of a region.
+    mutating func noteLostRegion(
+        _ name: String, _ nodes: [Machine], hadMajority: Bool, atNs timeNs: UInt64
+    ) {
+        lostRegion = LostRegion(
+            name: name, hadMajority: hadMajority, timeNs: timeNs,
+            nodes: nodes.map { ($0.index, Set($0.disk.keys)) })
     }
 
     mutating func noteErased(_ key: ObjectKey, atNs timeNs: UInt64) {
@@ -90,6 +109,10 @@ struct Damage {
         for event in events[key] ?? [] where event.timeNs >= sinceNs {
             if durableOnly, event.cause == .powerLoss { continue }
             if !nodes.contains(event.node) { nodes.append(event.node) }
+        }
+        if !nodes.isEmpty, let lostRegion, lostRegion.timeNs >= sinceNs {
+            nodes += lostRegion.nodes.filter { $0.keys.contains(key) && !nodes.contains($0.node) }
+                .map(\.node)
         }
         guard !nodes.isEmpty, let lostMember, lostMember.timeNs >= sinceNs,
             lostMember.keys.contains(key), !nodes.contains(lostMember.node)

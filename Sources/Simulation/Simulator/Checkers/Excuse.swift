@@ -23,6 +23,9 @@ enum Excuse: String, CaseIterable {
     case siblingRevealed = "deletion revealed a sibling"
     case subscriberUnreachable = "subscriber possibly unreachable"
     case unknownOutcome = "unknown outcome"
+    case otherRegion = "local key in another region"
+    case regionLost = "region lost"
+    case homeChanged = "home region changed"
 
     // Limits of the checkers.
     case copyLost = "a copy lost"
@@ -121,6 +124,15 @@ enum Excuse: String, CaseIterable {
             )
         case .subscriberUnreachable:
             ("messaging.md", "A subscriber misses those published at a node that cannot reach")
+        case .otherRegion:
+            ("internals/regions.md", "A read of a local key can miss another region's writes.")
+        case .regionLost:
+            ("internals/regions.md", "A lost region takes along the writes that only it had")
+        case .homeChanged:
+            (
+                "internals/regions.md",
+                "While its clients switch to another region, their reads can miss recent writes"
+            )
         case .unknownOutcome: ("commands.md", "may have taken effect, or may still")
         case .copyLost:
             (

@@ -33,10 +33,19 @@ struct Health {
         for shard in shards {
             replicasMin = min(replicasMin, shard.topology.n, shard.topology.placement.replicaCount)
         }
+        for region in cluster.options.regions?.stable ?? 0..<0 {
+            replicasMin = min(
+                replicasMin, cluster.members(in: region).count { $0.index <= cluster.options.nodes }
+            )
+        }
         let failed = cluster.nodes.count {
             $0.wasRestored || damage.hasCorruption(on: $0.index) || damage.isLost($0.index)
         }
-        if 2 * failed >= replicasMin { majoritiesUntilNs = min(majoritiesUntilNs, sampledNs) }
+        // A lost region with half of the replicas or fewer leaves one of every majority.
+        let hasLostMajority = damage.lostRegion.map { $0.hadMajority || failed > 0 } ?? false
+        if 2 * failed >= replicasMin || hasLostMajority {
+            majoritiesUntilNs = min(majoritiesUntilNs, sampledNs)
+        }
     }
 }
 

@@ -6,7 +6,7 @@ internal import MartletRecords
 
 /// A read from enough primaries sees every write that enough of them had acknowledged before it
 /// began (pr + pw > n), and everything that an earlier quorum read has shown, since that repairs
-/// before it answers.
+/// before it answers. A local key is judged in the first region, whoever else writes it.
 final class MonotonicReadChecker: Checker {
     let rule = Rule.monotonicReads
     private(set) var cases = 0
@@ -35,7 +35,8 @@ final class MonotonicReadChecker: Checker {
         case .answered(let number, let reply):
             guard let operation = scene.history.operation(number) else { return }
             defer { expected[number] = nil }
-            guard operation.isAcknowledged else { return }
+            guard operation.isAcknowledged, RegionKey(operation.key) == nil else { return }
+            guard scene.sharesQuorums(operation) else { return scene.excuse(self, .otherRegion) }
             guard scene.flushes.fate(of: operation) == .kept else {
                 return scene.excuse(self, .flushed)
             }
@@ -55,7 +56,7 @@ final class MonotonicReadChecker: Checker {
             if cause == .powerLoss, scene.cluster.options.acknowledgesDurable { return }
             // A copy that cannot be read is healed by a majority: it has again what one had.
             if cause == .corruption {
-                let majority = scene.replicas(of: key).count / 2 + 1
+                let majority = scene.quorumSize(of: key) / 2 + 1
                 for count in floors[key]?.contexts.indices ?? 0..<0 where count < majority {
                     floors[key]?.contexts[count] = CausalContext()
                 }
@@ -84,7 +85,7 @@ final class MonotonicReadChecker: Checker {
     }
 
     private func begin(_ read: History.Operation, _ scene: Scene) {
-        let primaries = scene.replicas(of: read.key).count
+        let primaries = scene.quorumSize(of: read.key)
         let asked = read.consistency.bounded(by: primaries).pr
         guard asked > 0 else { return scene.excuse(self, .weakQuorum) }
         guard let floor = floors[read.key] else { return }
@@ -115,7 +116,7 @@ final class MonotonicReadChecker: Checker {
                 scene.fail(self, "\(read.text) saw \(seen), though \(due) was there before")
             }
         }
-        let primaries = scene.replicas(of: read.key).count
+        let primaries = scene.quorumSize(of: read.key)
         let asked = read.consistency.bounded(by: primaries)
         // In other reads the repair comes after the answer.
         guard asked.r > primaries / 2 else { return scene.excuse(self, .minorityRead) }
@@ -135,7 +136,7 @@ final class MonotonicReadChecker: Checker {
         }
         var context = CausalContext()
         context.insert(dot)
-        let primaries = scene.replicas(of: write.key).count
+        let primaries = scene.quorumSize(of: write.key)
         let held = write.consistency.bounded(by: primaries).pw
         raise(write.key, context, heldBy: held, primaries)
     }

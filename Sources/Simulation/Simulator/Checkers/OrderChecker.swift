@@ -103,9 +103,9 @@ final class OrderChecker: Checker {
 
     /// Whether reads must show what was acknowledged, whoever was away.
     private func isStrict(_ operation: History.Operation, _ scene: Scene) -> Bool {
-        let replicas = scene.replicas(of: operation.key)
-        let bounded = operation.consistency.bounded(by: replicas.count)
-        return 2 * min(bounded.pr, bounded.pw) > replicas.count || scene.isSettled
+        let replicas = scene.quorumSize(of: operation.key)
+        let bounded = operation.consistency.bounded(by: replicas)
+        return 2 * min(bounded.pr, bounded.pw) > replicas || scene.isSettled
     }
 
     /// The answer that follows, and what the command leaves.

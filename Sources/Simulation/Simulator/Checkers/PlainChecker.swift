@@ -18,7 +18,7 @@ final class PlainChecker: Checker {
         case .stored(_, let key, let object) where key.bytes.first == PipelineWords.sharedLetter:
             uncovered.noteStored(object, of: key, atNs: scene.cluster.timeNs)
         case .healed:
-            for key in scene.history.keys where CollectionKey(key) == nil {
+            for key in scene.history.keys where CollectionKey(key) == nil && RegionKey(key) == nil {
                 judge(key, Self.rules(for: key, scene), scene)
             }
             keysJudged = scene.history.keys.count
@@ -39,6 +39,7 @@ final class PlainChecker: Checker {
 
     private func judge(_ key: ObjectKey, _ rules: JudgeRules, _ scene: Scene) {
         var strictUntilNs = Self.strictUntilNs(key, scene)
+        if scene.hasSeparateQuorums(key) { scene.excuse(self, .otherRegion) }
         if strictUntilNs != nil {
             scene.excuse(self, scene.mayBePruned(key) ? .contextPruned : .copiesLost)
         }
@@ -73,8 +74,13 @@ final class PlainChecker: Checker {
         let operations = scene.history.operations(on: key)
         let replicas = scene.cluster.reigns.replicaCounts(of: key, since: operations.first)
         let periods = scene.cluster.reigns.unverifiedWritePeriods(operations)
+        let areSeparate = scene.hasSeparateQuorums(key)
         return operations.map { operation in
             var record = record(of: operation, replicas, scene)
+            // No quorum of one region meets one of another.
+            if areSeparate {
+                record.numbers = CommandRecord.Numbers(n: 2 * replicas.upperBound, r: 1, w: 1)
+            }
             if operation.overlaps(periods) { (record.numbers.r, record.numbers.pr) = (1, 0) }
             return record
         } + scene.flushes.all.map { record(of: $0, key, scene) }
@@ -87,7 +93,7 @@ final class PlainChecker: Checker {
     }
 
     private static func damagedNs(_ key: ObjectKey, _ scene: Scene) -> Int64? {
-        let replicas = scene.replicas(of: key).count
+        let replicas = scene.quorumSize(of: key)
         let outlivesDisk = scene.history.operations(on: key).allSatisfy {
             $0.consistency.bounded(by: replicas).w > 1
         }

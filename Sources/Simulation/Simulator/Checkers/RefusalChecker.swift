@@ -15,7 +15,9 @@ final class RefusalChecker: Checker {
         let line = ErrorLine(text)
         let words = "\(line.code) \(line.message)".split(separator: " ")
         guard words.first == "NOQUORUM", words.count > 4 else { return }
-        guard !scene.cluster.reigns.hasMoved(since: operation) else {
+        guard !scene.cluster.reigns.hasMoved(since: operation),
+            !scene.cluster.reigns.haveRegionsChanged(since: operation)
+        else {
             return scene.excuse(self, .partitionMoved)
         }
         cases += 1

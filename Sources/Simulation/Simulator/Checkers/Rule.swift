@@ -62,6 +62,10 @@ enum Rule: String, CaseIterable, Sendable {
     case onlyCachesEvict = "only caches evict"
     case sizeBoundsHold = "size bounds hold"
     case strictlySerializable = "strictly serializable"
+    case regionsSeeWrites = "regions see writes"
+    case localKeysServed = "local keys served without the WAN"
+    case remoteWritesBounded = "writes to other regions bounded"
+    case decisionsStay = "decisions stay in their region"
 
     // Checked by the run itself: malformed messages and records, and time limits after the faults.
     case wellFormedProtocol = "the protocol"

@@ -13,7 +13,9 @@ final class ScanChecker: Checker {
         switch observation {
         case .scanned(let scan): scans.append(scan)
         case .healed:
-            for key in scene.history.keys where CollectionKey(key) == nil { judge(key, scene) }
+            for key in scene.history.keys where CollectionKey(key) == nil && RegionKey(key) == nil {
+                judge(key, scene)
+            }
         default: break
         }
     }
@@ -23,7 +25,12 @@ final class ScanChecker: Checker {
         let judge = ScanJudge(PlainChecker.rules(for: key, scene))
         let records = PlainChecker.records(of: key, scene)
         let damagedNs = PlainChecker.strictUntilNs(key, scene)
-        for scan in scans {
+        let counts = scene.cluster.reigns.replicaCounts(of: key, since: nil)
+        for var scan in scans {
+            // A majority of n has become one of all replicas of a global key.
+            if scene.cluster.options.regions != nil, counts.count == 1 {
+                scan.replicas = counts.upperBound / 2 + 1
+            }
             if judge.presence(in: scan, records) == .unknown {
                 scene.excuse(self, .presenceUnknown)
             } else {

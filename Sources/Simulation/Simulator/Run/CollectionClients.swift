@@ -75,7 +75,8 @@ struct CollectionClients {
                 let isLate = cluster.timeNs > request.atNs + Self.timeoutNs
                 guard request.reply != nil || request.isLost || isLate else { continue }
             }
-            let node = Int.random(in: 1...cluster.nodes.count, using: &random)
+            let node = cluster.node(
+                for: .singleKeys, drawn: Int.random(in: 1...cluster.nodes.count, using: &random))
             guard random.oneIn(3), cluster.isServing(node) else { continue }
             let command = drawCommand(on: Int.random(in: keys.indices, using: &random))
             requests.add(String(command.prefix { $0 != " " }))

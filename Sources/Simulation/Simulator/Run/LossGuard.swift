@@ -15,12 +15,17 @@ struct LossGuard {
     var hasCorruption = false
     /// Whether a member is lost for good and the topology still lists it.
     var isMemberLost = false
+    /// The same of a whole region, and whether that has ever been so.
+    var isRegionLost = false
+    var hasLostRegion = false
 
     init(_ cluster: Cluster) { self.cluster = cluster }
 
+    var isAnyLost: Bool { isMemberLost || isRegionLost }
+
     /// Returns whether a change may be requested now that leaves keys with one replica.
     mutating func allowSingleCopies() -> Bool {
-        guard !hasCorruption, !isMemberLost else { return false }
+        guard !hasCorruption, !isAnyLost else { return false }
         mayHaveSingleCopies = true
         return true
     }
@@ -28,7 +33,7 @@ struct LossGuard {
     /// Whether all whom a restored voter has to ask will answer. One whose removal is in some log
     /// may exit before the two voters that remain learn that the removal is committed.
     var mayRestore: Bool {
-        guard !isMemberLost else { return false }
+        guard !isAnyLost else { return false }
         let electorates = cluster.members.compactMap {
             cluster.governance.status(of: $0.index)?.voters
         }
@@ -57,7 +62,7 @@ struct LossGuard {
 
     /// Whether the other members have a readable copy of every key, and a majority of sure voters.
     var mayLoseMember: Bool {
-        !mayHaveSingleCopies && cluster.members.count > 3
+        !mayHaveSingleCopies && !hasLostRegion && cluster.members.count > 3
             && cluster.members.allSatisfy { member in
                 let disk = member.disk
                 let voters = cluster.governance.status(of: member.index)?.voters.count

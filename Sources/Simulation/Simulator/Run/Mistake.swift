@@ -106,6 +106,10 @@ enum Mistake: Sendable {
         static let lateSyncs = Needs(rawValue: 1 << 38)
         /// Transactions on strict keys under faults.
         static let atomicity = Needs(rawValue: 1 << 50)
+        /// Several regions, with changing scopes; and the removal of one.
+        static let regions = Needs(rawValue: 1 << 56)
+        static let regionRemoval = Needs(rawValue: 1 << 57)
+
         static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
 
         /// Which of the quorums that a plan chooses from; nil for any.
@@ -200,6 +204,10 @@ enum Mistake: Sendable {
         case .dropsWhileRead: [.focus, .spareNodes, .quorums]
         case .shedsNothing, .sharesMissStores: .tiers
         case .lowersQuorumsEarly: [.quorums, .tiers, .tightQuorums]
+        case .keepsNumbersAcrossRegions, .choosesScopeByNode, .countsRemoteHints,
+            .changesScopeAtOnce, .answersEachLocally:
+            [.focus, .regions]
+        case .decidesInOwnRegion: [.focus, .regions, .regionRemoval]
         case .skipsDrain: [.quorums, .patience]
         case .overtakesInTurns, .loadsChangeOrder: .turns
         case .coversSuccessors, .coversAtOnce, .actsInContests, .readsShowUnderWay:

@@ -83,7 +83,7 @@ final class Pipelines {
         let node = Int.random(in: 1...cluster.nodes.count, using: &random)
         let loop = Int.random(in: 0..<8, using: &random)
         client.connection = cluster.connect(
-            to: node, loop: loop, wanted)
+            to: cluster.node(for: .sessions, drawn: node), loop: loop, wanted)
     }
 
     private func send(_ client: PipelineClient) {

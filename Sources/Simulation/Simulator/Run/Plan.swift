@@ -59,10 +59,15 @@ struct Plan {
     var storm: StormPlan?
     /// Faults of a run about data that are aimed at the log; nil for none.
     var aimedFaults: StormPlan?
+    /// Nil for a run in one region.
+    var regions: RegionPlan?
 
-    init(seed: UInt64, _ mistake: Mistake, random: inout SeededRandom) {
+    init(seed: UInt64, _ mistake: Mistake, forcesRegions: Bool = false, random: inout SeededRandom)
+    {
         let emphasis = mistake.needs.intersection(.emphases)
-        if RunKind(of: seed).isAboutLog, emphasis.isEmpty {
+        if RunKind(of: seed).isAboutLog, emphasis.isEmpty, !forcesRegions,
+            !mistake.needs.contains(.regions)
+        {
             self.init(stormOf: seed, mistake, random: &random)
         } else {
             self.init(dataOf: seed, mistake, random: &random)
@@ -79,6 +84,7 @@ struct Plan {
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }
+        drawRegions(mistake, isForced: forcesRegions)
         if hasCollections { options.featureLevel = .highest }
         pipelines?.usesSeveralKeys = options.mode == .available
     }
@@ -297,6 +303,6 @@ struct Plan {
             + (workloads.map {
                 ", workloads \($0.features.map(\.rawValue)) \($0.modes.map(\.rawValue))"
             } ?? "")
-            + ", level \(options.featureLevel)\(mode); faults: \(names)"
+            + ", level \(options.featureLevel)\(mode); faults: \(names)" + regionsText
     }
 }

@@ -70,6 +70,10 @@ extension PlantedBug {
         case .evictsOtherKeys: [.onlyCachesEvict]
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
             [.transactionsAtomic]
+        case .keepsNumbersAcrossRegions, .choosesScopeByNode, .countsRemoteHints,
+            .changesScopeAtOnce, .answersEachLocally:
+            [.acknowledgements, .regionsSeeWrites]
+        case .decidesInOwnRegion: [.decisionsStay]
         case .leavesOutOfTurn: [.inTheirTurn]
         default: rules(brokenInBackgroundBy: bug)
         }

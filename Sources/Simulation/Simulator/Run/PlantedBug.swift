@@ -24,11 +24,11 @@ public struct PlantedBug: Sendable {
         public var finding: Finding
     }
 
-    /// These take a sequence of faults that no run draws. `RollbackTests` and `LogFailoverTests`
-    /// inject them.
+    /// These take a sequence of faults that no run draws. `RollbackTests`, `LogFailoverTests` and
+    /// `TrackedExpiryTests` inject them.
     private static let foundByUnitTests: [InjectedBug] = [
         .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
-        .movesWithoutLog, .restartsCounters,
+        .movesWithoutLog, .restartsCounters, .trustsHomeClock,
     ]
 
     public static let all = InjectedBug.allCases.filter { !foundByUnitTests.contains($0) }.map {
@@ -120,6 +120,9 @@ public struct PlantedBug: Sendable {
             .splitMixesTrees, .purgesWhileSeeding, .seedsWithoutTree, .shedsNothing,
             .sharesMissStores, .lowersQuorumsEarly:
             [.moves]
+        case .keepsNumbersAcrossRegions, .choosesScopeByNode, .countsRemoteHints,
+            .changesScopeAtOnce, .answersEachLocally, .decidesInOwnRegion:
+            [.data]
         default: [.data, .pipelines, .flushes]
         }
     }
@@ -303,6 +306,12 @@ public struct PlantedBug: Sendable {
         case .commitsWithoutDecision: ("replicated keys commit without a decision", 1000)
         case .readsYoungValues: ("a read without locks mixes two states", 300)
         case .reordersGroups: ("transactions of a group interleave", 300)
+        case .keepsNumbersAcrossRegions: ("two of six replicas are a quorum of a global key", 30)
+        case .choosesScopeByNode: ("one region takes global keys for local ones", 30)
+        case .countsRemoteHints: ("a hint for another region counts for the local quorum", 100)
+        case .changesScopeAtOnce: ("keys change their scope without stages", 100)
+        case .answersEachLocally: ("w=EACH waits only for its own region", 100)
+        case .decidesInOwnRegion: ("a decision moves while its region is removed", 100)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)
         }

@@ -89,13 +89,15 @@ final class Reshaping {
                 !leavers.contains($0) && $0 <= cluster.options.nodes
             }
             guard staying.count > 2 || staying.count == 2 && scene.losses.allowSingleCopies(),
-                let leaver = staying.randomElement(using: &random)
+                let leaver = staying.filter(canBeSpared).randomElement(using: &random)
             else { return }
             leavers.append(leaver)
             made.add(Wish.leave.rawValue)
             askAgain()
         case .lose where lost == nil && mayLose:
-            guard let member = drawRunning(), !leavers.contains(member) else { return }
+            guard let member = drawRunning(), !leavers.contains(member), canBeSpared(member) else {
+                return
+            }
             lost = member
             made.add(Wish.lose.rawValue)
             lose(member)
@@ -123,6 +125,10 @@ final class Reshaping {
             if steer(.abort) { made.add(Wish.abort.rawValue) }
         default: break
         }
+    }
+
+    private func canBeSpared(_ member: Int) -> Bool {
+        cluster.regionCanSpare(member, departing: leavers)
     }
 
     /// The member ends, and never comes back. What nobody else has is lost with it, and its hints.
@@ -215,9 +221,7 @@ final class Reshaping {
         lost.map { newest?.member(id: cluster[$0].description.id) != nil } ?? false
     }
 
-    private var newest: Topology? {
-        cluster.nodes.compactMap { $0.disk.facts.topology }.max { $0.epoch < $1.epoch }
-    }
+    private var newest: Topology? { cluster.newestTopology }
 
     private func drawRunning() -> Int? {
         cluster.nodes.filter { $0.isRunning && !$0.isPaused }.randomElement(using: &random)?.index

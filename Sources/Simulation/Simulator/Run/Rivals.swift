@@ -57,6 +57,7 @@ final class Rivals {
         key = [PipelineWords.sharedLetter] + Array("r\(keysMade)".utf8)
         commandsLeft = Int.random(in: 4...16, using: &random)
         var nodes = Array((1...cluster.nodes.count).shuffled(using: &random).prefix(3))
+        nodes = nodes.map { cluster.node(for: .sessions, drawn: $0) }
         // Two who ask the same node meet there before others hear of either.
         if random.oneIn(2) { nodes.append(nodes[0]) }
         for connection in connections { connection.close() }

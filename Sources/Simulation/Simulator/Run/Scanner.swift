@@ -110,7 +110,8 @@ final class Scanner {
         walk?.question = question
         walk?.askedNs = cluster.timeNs
         let members = cluster.members
-        let node = members[Int.random(in: 0..<members.count, using: &random)].index
+        let drawn = members[Int.random(in: 0..<members.count, using: &random)].index
+        let node = cluster.node(for: .sessions, drawn: drawn)
         guard let walk, cluster.isServing(node) else { return }
         guard walk.unfetched.isEmpty else {
             let keys = walk.unfetched.prefix(Self.fetchesMax)

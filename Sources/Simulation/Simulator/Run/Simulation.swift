@@ -32,6 +32,7 @@ final class Simulation {
     private var collections: CollectionClients?
     private let reshaping: Reshaping?
     private let upgrades: Upgrades?
+    private let regions: RegionRun?
     /// What happens instead in runs about agreement.
     private let storm: Storm?
     /// Faults aimed at the log in runs about data.
@@ -59,9 +60,9 @@ final class Simulation {
     private static let lullMs = 3000
     private static let lullSteps = 50
 
-    init(seed: UInt64, _ mistake: Mistake = .none) throws {
+    init(seed: UInt64, _ mistake: Mistake = .none, forcesRegions: Bool = false) throws {
         var random = SeededRandom(seed: seed)
-        let plan = Plan(seed: seed, mistake, random: &random)
+        let plan = Plan(seed: seed, mistake, forcesRegions: forcesRegions, random: &random)
         self.plan = plan
         scene = Scene(try Cluster(plan.options))
         workload = Workload(plan, random: &random)
@@ -76,6 +77,7 @@ final class Simulation {
         collections = plan.hasCollections ? CollectionClients(scene.cluster) : nil
         reshaping = plan.movesPartitions ? Reshaping(scene, wishes: plan.wishes, &random) : nil
         upgrades = Upgrades(scene)
+        regions = RegionRun(scene, plan.regions)
         storm = plan.storm.map { [scene] in
             Storm(scene, $0, FaultMaker(scene, plan, &random), &random)
         }
@@ -93,11 +95,12 @@ final class Simulation {
         checkers =
             plan.hasOnlySessions
             ? [] : general + CollectionClients.types.map { CollectionChecker($0) }
-        lateCheckers = [
+        let late: [any Checker] = [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), TurnChecker(), TreeChecker(),
             LevelChecker(),
         ]
+        lateCheckers = late + (regions?.makeCheckers() ?? [])
         cluster.observer = { [unowned self] in observe($0) }
     }
 
@@ -121,6 +124,7 @@ final class Simulation {
                 cluster[1].process?.shards.allSatisfy { $0.plane.clockJudgement == .sound } ?? true
             }
         }
+        cutRegionsOnce()
         for _ in 0..<plan.healthySteps where !isBroken { healthyStep() }
         crashOneAtATime()
         let firstFaultNs = cluster.timeNs
@@ -134,15 +138,29 @@ final class Simulation {
         heal()
         if !isBroken { observe(.healed) }
         if !isBroken { checkWorkloads() }
+        if !isBroken { regions?.check() }
         if !isBroken, !plan.hasOnlySessions, purges() { _ = compares() }
         if !isBroken, plan.hasSecondPart { goOn() }
         takeDriverViolations()
+    }
+
+    /// Sessions on local keys count as healthy while only the WAN fails.
+    private func cutRegionsOnce() {
+        // A backup holds the writes of all regions.
+        workloads?.makesBackups = false
+        defer { workloads?.makesBackups = true }
+        let hasCut = regions?.cutOnce {
+            workloads?.step(mayDisconnect: false)
+            scene.health.sample(cluster, scene.damage, hasFaults: false)
+        }
+        if hasCut == true { _ = reunites() }
     }
 
     /// Sessions and planned changes of the topology, without faults.
     private func healthyStep(hasCrashes: Bool = false) {
         workloads?.step(mayDisconnect: false)
         reshaping?.step()
+        regions?.stepHealthy()
         cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &random))
         scene.health.sample(cluster, scene.damage, hasFaults: false, hasCrashes: hasCrashes)
         checkLockTimeouts()
@@ -160,7 +178,7 @@ final class Simulation {
 
     /// Nothing hangs in a roomy run, so only a deadlock or a move makes a round give up its lock.
     private func checkLockTimeouts() {
-        if plan.workloads?.isRoomy == true, !plan.movesPartitions, cluster.hasLockTimeouts {
+        if plan.workloads?.isRoomy == true, !plan.changesTopology, cluster.hasLockTimeouts {
             scene.fail(.locksInTime, "a lock has timed out")
         }
     }
@@ -186,6 +204,7 @@ final class Simulation {
         if plan.hasScans { scanner.step() }
         reshaping?.step()
         upgrades?.step()
+        regions?.step(makesFaults: makesFaults)
         scene.health.sample(cluster, scene.damage, hasFaults: true)
         cluster.wait(ms: UInt64.random(in: 0...UInt64(msMax), using: &random))
     }
@@ -311,10 +330,11 @@ final class Simulation {
         if random.oneIn(6) {
             workload.move(index, to: Int.random(in: 1...cluster.nodes.count, using: &random))
         }
-        guard random.oneIn(2), cluster.isServing(workload.sessions[index].node) else { return }
+        let node = cluster.node(for: .singleKeys, drawn: workload.sessions[index].node)
+        guard random.oneIn(2), cluster.isServing(node) else { return }
         let words = workload.drawCommand(index, &random)
         let wanted = workload.drawWishes(&random)
-        let number = cluster.submit(words, at: workload.sessions[index].node, wanted)
+        let number = cluster.submit(words, at: node, wanted)
         workload.open(index, number)
     }
 
@@ -343,7 +363,9 @@ final class Simulation {
         cluster.weather = Weather(messageMs: min(plan.options.weather.messageMs, 5))
         // An unlock that overtakes its lock, which TCP rules out, would fail `checkLockTimeouts`.
         cluster.weather.keepsOrder = plan.workloads?.isRoomy == true
+        regions?.heal()
         reshaping?.finish()
+        regions?.finish()
         guard !isBroken, reunites() else { return }
         upgrades?.finish()
         workloads?.finish()
@@ -547,7 +569,11 @@ final class Simulation {
             let one = nodes[Int.random(in: 0..<nodes.count, using: &random)]
             // Where contexts are cut, what was replaced may come back as a sibling when replicas
             // meet: then it takes more than one read.
-            for node in scene.mayPrune ? nodes : [one] {
+            // A read of a local key repairs only its own region.
+            let others = (cluster.options.regions?.sizes.indices ?? 0..<0)
+                .filter { $0 != cluster.region(of: one) }
+                .compactMap { cluster.members(in: $0).first?.index }
+            for node in scene.mayPrune ? nodes : [one] + others {
                 check([cluster.submit(Self.read(key, by: "DGET"), at: node, all)])
             }
             guard !isBroken else { return }
@@ -564,7 +590,10 @@ final class Simulation {
 
     /// - Parameter command: for a string.
     private static func read(_ key: ObjectKey, by command: String) -> [[UInt8]] {
-        [Array((CollectionKey(key) == nil ? command : "DUMP").utf8), key.bytes]
+        [
+            Array((CollectionKey(key) == nil && RegionKey(key) == nil ? command : "DUMP").utf8),
+            key.bytes,
+        ]
     }
 
     /// With nothing wrong any more, everything must succeed.
@@ -589,6 +618,7 @@ final class Simulation {
         if let reshaping { exercise.faults.add(reshaping.made) }
         if let upgrades { exercise.faults.add(upgrades.made) }
         exercise.requests = requests
+        regions?.report(to: &exercise)
         if let pipelines { exercise.requests.add(pipelines.requests) }
         if let collections { exercise.requests.add(collections.requests) }
         exercise.requests.add(scanner.requests)

@@ -20,12 +20,22 @@ public struct SimulationResult: Sendable {
     ///
     /// - Parameter eventsMax: how many of the last events to keep, in words; 0 is much faster.
     public init(running seed: UInt64, eventsMax: Int = 0) throws {
+        try self.init(running: seed, with: Self.emphasis(of: seed), eventsMax: eventsMax)
+    }
+
+    /// The same with two or three regions, whatever the seed would draw.
+    public init(acrossRegions seed: UInt64, eventsMax: Int = 0) throws {
+        self.init(
+            try Simulation(seed: seed, Self.emphasis(of: seed), forcesRegions: true), seed: seed,
+            eventsMax: eventsMax)
+    }
+
+    private static func emphasis(of seed: UInt64) -> Mistake {
         // In the full mix few calls meet on one key, and time limits cannot be checked.
         let emphasis: Mistake.Needs? =
             RunKind(of: seed) == .data
             ? [.races, .logs, .atomicity, nil, nil, nil, nil][Int(seed % 7)] : nil
-        try self.init(
-            running: seed, with: emphasis.map(Mistake.emphasis) ?? .none, eventsMax: eventsMax)
+        return emphasis.map(Mistake.emphasis) ?? .none
     }
 
     /// Runs only sessions that race on ordered keys.

@@ -187,7 +187,7 @@ final class Storm {
     }
 
     private func changeVoter(at leader: Int) {
-        guard let status = cluster.governance.status(of: leader), !scene.losses.isMemberLost
+        guard let status = cluster.governance.status(of: leader), !scene.losses.isAnyLost
         else { return }
         let member = NodeNumber(
             rawValue: UInt16(Int.random(in: 1...cluster.nodes.count, using: &random)))

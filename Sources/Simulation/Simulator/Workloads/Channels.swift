@@ -19,7 +19,7 @@ final class Channels: Routine {
         let call: Call
         /// The number of the first message of its pipeline.
         let batch: Int
-        /// Those that were confirmed, on nodes that the publisher's could reach.
+        /// Those that were confirmed, on nodes of the publisher's region that its node could reach.
         let audience: [Subscription]
     }
 
@@ -83,6 +83,7 @@ final class Channels: Routine {
         let hosts = publisher.node.flatMap { cluster[$0].process?.sessions.hosts } ?? []
         return zip(subscribers, current).compactMap { client, subscription in
             guard let node = client.node, let subscription, subscription.confirmedNs < .max,
+                cluster.region(of: node) == publisher.node.map(cluster.region),
                 node == publisher.node || hosts.allSatisfy({ $0.canReach(cluster[node].number) })
             else { return nil }
             return subscription

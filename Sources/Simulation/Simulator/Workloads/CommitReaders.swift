@@ -20,7 +20,8 @@ final class CommitReaders {
         guard let commit = commits.next(), !isBusy,
             let group = groups.last(where: { $0.objectKeys.contains(commit.written) }),
             !group.feature.requests.isEmpty, group.objectKeys.contains(commit.unwritten),
-            let node = cluster.replicas(of: commit.unwritten).last
+            let node = cluster.replicas(of: commit.unwritten).last(where: mayUse),
+            mayUse(commit.node)
         else { return }
         second.connect(to: node, loop: loop(of: commit.unwritten, on: node))
         first.connect(to: commit.node, loop: loop(of: commit.written, on: commit.node)) {
@@ -30,6 +31,8 @@ final class CommitReaders {
             }
         }
     }
+
+    private func mayUse(_ node: Int) -> Bool { cluster.node(for: .sessions, drawn: node) == node }
 
     private func loop(of key: ObjectKey, on node: Int) -> Int {
         cluster.sharding(of: node).shard(of: key.position)

@@ -10,7 +10,7 @@ extension GroupChecker {
 
     /// Until then nothing at all had happened to the cluster.
     private var calmUntilNs: UInt64 {
-        plan.movesPartitions || plan.workloads?.changesModes == true
+        plan.changesTopology || plan.workloads?.changesModes == true
             ? 0 : scene.health.healthyUntilNs
     }
 

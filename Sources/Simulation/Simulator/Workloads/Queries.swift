@@ -43,7 +43,8 @@ final class Queries: Routine {
 
     private func start(isFinal: Bool, _ random: inout SeededRandom) {
         if let running, cluster[running.node].process === running.process { return }
-        guard let group, let node = cluster.members.randomElement(using: &random),
+        guard let group, let drawn = cluster.members.randomElement(using: &random),
+            case let node = cluster[cluster.node(for: .sessions, drawn: drawn.index)],
             cluster.isServing(node.index), let process = node.process
         else { return }
         running = (node.index, process)

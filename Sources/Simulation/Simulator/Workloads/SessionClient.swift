@@ -24,7 +24,9 @@ final class SessionClient {
     func connect(_ random: inout SeededRandom) -> Bool {
         guard connection?.isBroken ?? true else { return !isBusy }
         guard let node = cluster.members.randomElement(using: &random) else { return false }
-        connect(to: node.index, loop: Int.random(in: 0..<6, using: &random))
+        connect(
+            to: cluster.node(for: .sessions, drawn: node.index),
+            loop: Int.random(in: 0..<6, using: &random))
         return false
     }
 
@@ -32,7 +34,9 @@ final class SessionClient {
     func connect(to node: Int, loop: Int, ready: @escaping () -> Void = {}) {
         disconnect()
         var wanted = ConsistencyOverride()
-        (wanted.quorums.r, wanted.quorums.w) = (.quorum, .quorum)
+        (wanted.quorums.r, wanted.quorums.w) = (
+            .quorum, cluster.options.regions?.sessionWrites ?? .quorum
+        )
         connection = cluster.connect(to: node, loop: loop, wanted, isObserved: false)
         send([["SELECT", "\(KeyGroup.database)"]]) { [unowned self] in
             if $0 == .ok { ready() } else { disconnect() }

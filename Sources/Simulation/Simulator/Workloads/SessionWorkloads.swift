@@ -43,6 +43,7 @@ final class SessionWorkloads {
     private let routines: [(feature: Feature, routine: any Routine)]
     /// Nil in runs that hold calls to time limits, and in half of the others.
     private let backups: ClusterBackups?
+    var makesBackups = true
     private(set) var groups: [KeyGroup] = []
     /// Few at a time, so that calls meet.
     private var current: [KeyGroup?] = [nil, nil]
@@ -91,7 +92,7 @@ final class SessionWorkloads {
         for (feature, routine) in routines {
             routine.step(nowNs: cluster.timeNs, &random) { addGroup(feature, &$0) }
         }
-        backups?.step()
+        if makesBackups { backups?.step() }
         readers.step(groups)
         if plan.changesModes, !mayDisconnect, random.oneIn(40) { changeMode(&random) }
         for client in clients {

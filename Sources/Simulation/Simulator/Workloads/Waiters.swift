@@ -19,7 +19,9 @@ final class Waiters: Routine {
     init(_ scene: Scene) {
         (consumers, producer) = ((0..<12).map { _ in SessionClient(scene) }, SessionClient(scene))
         let weather = scene.cluster.options.weather
-        let hopMs = weather.messageMs + weather.passMs + weather.loadMs
+        let hopMs =
+            weather.messageMs + weather.passMs + weather.loadMs
+            + (scene.cluster.wideArea?.delayMs ?? 0)
         gapNs = UInt64(10 * hopMs + weather.syncMs + 5) * 1_000_000
     }
 

@@ -1,0 +1,84 @@
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletRESP
+
+/// Before any other fault, the WAN alone fails for a while. Every command on a local key must then
+/// succeed at local latency, also soon after nodes have restarted.
+struct CutPhase {
+    /// Forwarding, a wait for the other client's lock, a locking round, a fetch and a write: each
+    /// takes a few hops of up to 2 ms and an fsync of up to 3 ms.
+    private static let latencyNsMax: UInt64 = 80_000_000
+    /// The restart, and 2 s in which a node waits for the clocks of a majority.
+    private static let restartNs: UInt64 = 2_700_000_000
+    private static let stepMs: UInt64 = 15
+
+    let scene: Scene
+    let layout: RegionLayout
+    let faults: RegionFaults
+    let clients: RegionClients
+
+    /// Returns the number of commands that it has checked.
+    ///
+    /// - Parameter stepSessions: called at each step, unless nodes restart.
+    func run(_ random: inout SeededRandom, stepSessions: () -> Void) -> Int {
+        let (cluster, weather) = (scene.cluster, scene.cluster.weather)
+        defer { cluster.weather = weather }
+        cluster.weather = Weather(messageMs: 1, passMs: 1, syncMs: 3, keepsOrder: true)
+        let fault = RegionFault.ofNetwork.randomElement(using: &random) ?? .cut
+        let restarts = (fault == .cut || fault == .silence) && random.oneIn(2)
+        var numbers: [UInt64] = []
+        func run(ms: UInt64) {
+            for _ in 0..<ms / Self.stepMs {
+                numbers += clients.step(on: [.local])
+                if !restarts { stepSessions() }
+                cluster.wait(ms: Self.stepMs)
+            }
+        }
+        // What was sent or written in the former weather ends, and then the regions share the sets.
+        cluster.wait(ms: 200)
+        run(ms: 300)
+        faults.begin(fault, at: Int.random(in: layout.sizes.indices, using: &random))
+        run(ms: restarts ? 300 : 1500)
+        var restart: (region: Int, ns: UInt64)?
+        if restarts {
+            let region = Int.random(in: layout.sizes.indices, using: &random)
+            restart = (region, cluster.timeNs)
+            faults.restartDuringCut(in: region)
+            run(ms: Self.restartNs / 1_000_000 + 600)
+        }
+        cluster.wait(ms: Self.latencyNsMax / 1_000_000)
+        faults.end()
+        let judged = numbers.compactMap(scene.history.operation).filter {
+            isCoordinatedLocally($0) && !overlaps($0, restart)
+        }
+        for operation in judged { check(operation, fault) }
+        return judged.count
+    }
+
+    private func isCoordinatedLocally(_ operation: History.Operation) -> Bool {
+        let region = scene.cluster.region(of: operation.node)
+        return region < layout.last || region == layout.last && layout.isLastAdded
+    }
+
+    private func overlaps(_ operation: History.Operation, _ restart: (region: Int, ns: UInt64)?)
+        -> Bool
+    {
+        guard let restart, restart.region == scene.cluster.region(of: operation.node) else {
+            return false
+        }
+        return operation.overlaps([restart.ns..<restart.ns + Self.restartNs])
+    }
+
+    private func check(_ operation: History.Operation, _ fault: RegionFault) {
+        let tookNs = (operation.endedNs ?? scene.cluster.timeNs) - operation.startedNs
+        guard !operation.isAcknowledged || tookNs > Self.latencyNsMax else { return }
+        let reply = scene.cluster.clients[operation.number].reply
+        scene.fail(
+            .localKeysServed,
+            "\(operation.text) at \(scene.cluster[operation.node].name) from "
+                + "\(operation.startedNs / 1_000_000) ms on, with \(fault.rawValue): "
+                + "\(reply?.isError == true ? reply?.summary ?? "" : "it took") "
+                + "\(tookNs / 1_000_000) ms")
+    }
+}
