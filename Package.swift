@@ -41,7 +41,7 @@ let groups: [String: [String]] = [
     "C": [
         "CCrypto", "CCurl", "CLinux", "CLua", "CMicroHTTPD", "CRocksDB", "CRocksDBEvents", "CUV",
         "CXXHash",
-        "CZlib",
+        "CCompression", "CZlib",
     ],
 ]
 
@@ -192,6 +192,7 @@ let package = Package(
         system("CMicroHTTPD", pkgConfig: "libmicrohttpd", package: "libmicrohttpd-dev"),
         system("CCrypto", pkgConfig: "libcrypto", package: "libssl-dev"),
         system("CZlib", package: "zlib1g-dev"),
+        system("CCompression", package: "libzstd-dev"),
 
         // Layer 0.
         library("Injection").with(injection),
@@ -267,7 +268,8 @@ let package = Package(
         library(
             "Settings",
             [
-                "Backups", "Commands", "Essentials", "Logging", "MartletBuild", "Placement",
+                "Backups", "Commands", "Essentials", "Logging", "Membership",
+                "MartletBuild", "Placement",
                 "Platform",
             ]),
         library(
@@ -284,7 +286,7 @@ let package = Package(
             "Server",
             [
                 "AccessControl", "Admin", "AntiEntropy", "BackupStore", "Backups", "Causality",
-                "Commands",
+                "CCompression", "Commands",
                 "Consensus", "ControlPlane", "Engine", "Essentials", "HashSlots", "Hashing", "Jobs",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
                 "Platform", "RESP", "Records", "ScriptInterface", "Scripting", "Sessions",

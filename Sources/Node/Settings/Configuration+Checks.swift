@@ -10,6 +10,7 @@ extension Configuration {
         try checkRates()
         try checkAddresses()
         try checkTLS()
+        try checkWitness()
         if isProtected { try checkProtection() }
     }
 

@@ -83,6 +83,13 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var scrubSeconds = 0
     public internal(set) var purgeRestSeconds = 0
 
+    // Regions.
+    public internal(set) var region = ""
+    public internal(set) var isWitness = false
+    public internal(set) var wanCompression = Compression.none
+    /// Nil for no limit.
+    public internal(set) var wanRateMax: Int?
+
     // Storage.
     public internal(set) var dataDirectory = ""
     public internal(set) var walSync = SyncPolicy.always
@@ -155,7 +162,7 @@ public enum RecoveryMode: Sendable, Equatable {
 /// Whether partitions move by themselves when the members change.
 public enum RebalanceMode: String, CaseIterable, Sendable { case auto, manual }
 
-/// How the storage engine compresses blocks on disk.
+/// How blocks on disk, or frames to other regions, are compressed.
 public enum Compression: String, CaseIterable, Sendable { case none, lz4, zstd }
 
 extension Configuration {

@@ -23,15 +23,16 @@ extension Setting {
             CONSISTENCY for one connection, and by DGET or DCALL for one command.
             """),
         Setting(
-            .replication, "w", \.w, ReplicaQuorum(), default: "QUORUM", isChangeable: true,
-            agreement: .same,
+            .replication, "w", \.w, ReplicaQuorum(allowsEach: true), default: "QUORUM",
+            isChangeable: true, agreement: .same,
             "write quorum: replicas that must store a write",
             """
             Every write is sent to all n replicas and acknowledged once w have stored it, counting
             fallback nodes. QUORUM is a majority of the key's n. With 1, an acknowledged write is
             lost if that one disk fails before the write is replicated. At most n, and capped at the
             number of replicas that the key has. Overridden by a keyspace (`martletctl keyspace`),
-            by CONSISTENCY for one connection, and by DPUT or DCALL for one command.
+            by CONSISTENCY for one connection, and by DPUT or DCALL for one command. EACH waits for
+            a majority in every region; in a cluster of one region it is QUORUM.
             """),
         Setting(
             .replication, "pr", \.pr, Count(0...9), default: "0", isChangeable: true,

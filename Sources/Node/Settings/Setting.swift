@@ -13,6 +13,7 @@ public struct Setting: Sendable {
         case tls = "TLS"
         case cluster = "Cluster"
         case replication = "Replication"
+        case regions = "Regions"
         case storage = "Storage and memory"
         case backups = "Backups"
         case clients = "Clients"
@@ -166,8 +167,8 @@ public struct Setting: Sendable {
 extension Setting {
     /// The table, in the order of the manual.
     public static let all: [Setting] =
-        addresses + security + tls + cluster + replication + storage + backups + clients + overload
-        + observation
+        addresses + security + tls + cluster + replication + regions + storage + backups + clients
+        + overload + observation
 
     /// The setting called `name`, in any case, or known to Redis' tools under that name.
     public static func named(_ name: String) -> Setting? {

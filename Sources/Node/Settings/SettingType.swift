@@ -93,13 +93,17 @@ struct Count: SettingType {
 /// A number of replicas, or a word that follows n.
 struct ReplicaQuorum: SettingType {
     private let number = Count(1...9)
-    private static let words: [Quorum] = [.one, .quorum, .all]
+    private let words: [Quorum]
+
+    init(allowsEach: Bool = false) { words = [.one, .quorum, .all] + (allowsEach ? [.each] : []) }
 
     let placeholder = "COUNT|QUORUM"
-    var rule: String { "\(number.rule), ONE, QUORUM or ALL" }
+    var rule: String {
+        "\(number.rule), ONE, QUORUM" + (words.contains(.each) ? ", ALL or EACH" : " or ALL")
+    }
 
     func parse(_ text: String) -> Quorum? {
-        Self.words.first { $0.text == text.uppercased() } ?? number.parse(text).map(Quorum.number)
+        words.first { $0.text == text.uppercased() } ?? number.parse(text).map(Quorum.number)
     }
 
     func format(_ value: Quorum) -> String { value.text }

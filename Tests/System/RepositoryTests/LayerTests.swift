@@ -50,6 +50,7 @@ import Testing
             "CRocksDBEvents": ["Storage"], "CUV": ["Platform"],
             "CCrypto": ["Platform"], "CLua": ["Scripting"], "CCurl": ["BackupStore"],
             "CXXHash": ["Hashing"], "CMicroHTTPD": ["Admin"], "CZlib": ["martlet-dump"],
+            "CCompression": ["Server"],
         ]
         for file in Repository.sources {
             for (module, line) in file.imports where isSystemLibrary(module) {

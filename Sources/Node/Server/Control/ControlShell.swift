@@ -33,6 +33,7 @@ final class ControlShell {
     private var timer: Timer?
     private let facts: NodeFacts
     private let modes: ModeSurvey
+    private let regionNaming = RegionNaming()
     let statistics: StatisticsExchange
     let detector: DetectorShell
     let clock: ClockShell
@@ -100,7 +101,10 @@ final class ControlShell {
     func propose(_ change: TopologyChange, done: @escaping (String?) -> Void) {
         let id = ProposalID(rawValue: random.next())
         let deadlineNs = host.loop.now.monotonicNs + Self.proposalNsMax
-        let isOwnLeave = host.topology.member(host.number).map { change == .leave($0.id) } ?? false
+        let leaves = host.topology.member(host.number).map {
+            [TopologyChange.leave($0.id), .region(.remove($0.region))]
+        }
+        let isOwnLeave = leaves?.contains(change) ?? false
         waiting.append(
             Proposal(id: id, deadlineNs: deadlineNs, isOwnLeave: isOwnLeave, done: done))
         apply(.proposed(id, change))
@@ -254,6 +258,7 @@ final class ControlShell {
         guard !isStopped else { return }
         waits.tick(plane, host, services)
         modes.tick(statistics)
+        regionNaming.tick(host, services.log, propose: propose)
     }
 
     private func apply(_ event: ControlPlane.Event) {
@@ -451,7 +456,7 @@ final class ControlShell {
                 [
                     "node": .integer(Int(member.number.rawValue)), "id": .describing(member.id),
                     "address": .text(member.peerAddress), "zone": .text(member.zone),
-                    "weight": .integer(member.weight),
+                    "weight": .integer(member.weight), "region": .text(member.region),
                 ])
         }
         for member in topology.members
@@ -481,6 +486,11 @@ final class ControlShell {
             services.log.info(
                 "the upgrade is finalized",
                 ["feature_level": .integer(Int(topology.featureLevel.rawValue))])
+        }
+        for region in topology.regions.all where before.regions[region.name] != region {
+            services.log.info(
+                "a region has changed",
+                ["region": .text(region.name), "state": .text(region.state.name)])
         }
         if topology.n != before.n {
             services.log.info("the replication factor has changed", ["n": .integer(topology.n)])

@@ -157,19 +157,26 @@ final class Reachability: Sendable {
 extension Reachability.State {
     /// How many of so many replicas requests need, reads or writes.
     func quorumNeeded(_ configuration: Configuration, of replicas: Int) -> Int {
-        let quorums = configuration.consistency(n: replicas).bounded(by: replicas)
+        var quorums = configuration.consistency(n: replicas)
+        if topology.regions.areSeveral, replicas > topology.n {
+            quorums = quorums.spanning(replicas, eachRegionHaving: topology.n)
+        }
+        quorums = quorums.bounded(by: replicas)
         return max(quorums.r, quorums.w, quorums.pr, quorums.pw)
     }
 
     /// Of the keys of no keyspace: one that has a single replica keeps no node from being ready.
-    private func primaries(of partition: PartitionID) -> ArraySlice<NodeNumber> {
-        topology.holding(of: partition).replicas(of: []).primaries
+    ///
+    /// - Parameter node: only those in this node's home region; nil for all.
+    private func primaries(of partition: PartitionID, near node: NodeNumber?) -> [NodeNumber] {
+        node.map { topology.localReplicas(of: partition, for: $0) }
+            ?? Array(topology.holding(of: partition).replicas(of: []).primaries)
     }
 
     /// How many replicas requests need where there are fewest.
-    func quorumNeeded(_ configuration: Configuration) -> Int {
+    func quorumNeeded(_ configuration: Configuration, near node: NodeNumber? = nil) -> Int {
         let fewest = topology.partitioning.all.lazy.map {
-            self.primaries(of: $0).count
+            self.primaries(of: $0, near: node).count
         }.min()
         return quorumNeeded(configuration, of: fewest ?? 1)
     }
@@ -180,8 +187,9 @@ extension Reachability.State {
             quorumNeeded(configuration, of: $0)
         }
         let present = reachable
+        let isLocal = topology.regions.areSeveral && topology.regions.defaultScope == .local
         return topology.partitioning.all.count { partition in
-            let replicas = primaries(of: partition)
+            let replicas = primaries(of: partition, near: isLocal ? own : nil)
             return replicas.count { $0 == own || present.contains($0) } < needed[replicas.count]
         }
     }

@@ -11,6 +11,8 @@ internal import MartletSessions
 
 /// What connections to other nodes need: see `PeerHost`.
 extension Shard: PeerHost {
+    var wan: WAN { peers.wan }
+
     /// Tells the session whose command that is, wherever it lives, to take no more for now.
     func holdBack(_ number: UInt64) {
         let target = RequestNumber(rawValue: number).loop

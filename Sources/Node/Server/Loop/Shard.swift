@@ -125,6 +125,7 @@ final class Shard {
             rateMin: configuration.backgroundRateMin / services.shardCount,
             streamRateMax: configuration.idleStreamRate / services.shardCount)
         peers.queueBytesMax = configuration.peerQueueBytesMax / services.shardCount
+        peers.wan.configure(configuration, sharing: services.wanSchedule)
         apply(
             .limitsChanged(
                 driftMsMax: UInt64(configuration.clockDriftMsMax),
@@ -272,6 +273,7 @@ final class Shard {
             case .news(.clockJudged(let judgement)): apply(.clockJudged(judgement))
             case .news(.peerJudged(let node, let liveness)):
                 apply(.peerJudged(node, liveness))
+                if liveness == .dead { peers.noteDead(node) }
                 // A member that is back may have written while it was taken for dead.
                 if index == 0, liveness != .suspect { clients.invalidateEverything() }
             case .peerLinkClosed(let node): control?.detector.apply(.linkClosed(node))

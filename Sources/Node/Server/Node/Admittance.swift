@@ -32,8 +32,10 @@ struct Admittance {
 
     /// Blocks until the node is a member, or may found the cluster.
     func run(founding rule: Joining.FoundingRule) throws(StartFailure) -> Outcome {
-        guard !configuration.joinsAsNew else { return try join(founding: rule) }
+        if configuration.joinsAsNew, description.site == Site() { return try join(founding: rule) }
         guard var topology = try joining(.look).run(founding: rule) else { return .noCluster }
+        try configuration.checkSite(joining: topology)
+        guard !configuration.joinsAsNew else { return try join(founding: .never) }
         let deadlineNs = SystemClock.monotonicNs() + Self.patienceNs
         var lastReason = ""
         // An earlier start with this directory may have been admitted without hearing of it.

@@ -45,7 +45,7 @@ extension Configuration {
                 "the cluster has this node with zone '\(known.zone)' and weight \(known.weight), "
                     + "which take precedence over the configured '\(zone)' and \(weight)")
         }
-        return doubts
+        return doubts + (topology.member(own).map { siteWarnings(topology, as: $0) } ?? [])
     }
 }
 

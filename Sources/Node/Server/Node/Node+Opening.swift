@@ -26,6 +26,7 @@ extension Node {
                 "n": .integer(configuration.n), "r": shown("r"), "w": shown("w"),
                 "wal_sync": shown("wal-sync"),
                 "memory": shown("memory"), "zone": .text(configuration.zone),
+                "region": .text(configuration.region),
                 "shards": .integer(configuration.shardCount(cores: cores)),
                 "cpus": .integer(cores), "commit": .text(Build.commit),
             ])
@@ -82,7 +83,7 @@ extension Node {
     ) -> MemberDescription {
         MemberDescription(
             id: id, addresses: sockets.advertised,
-            zone: configuration.zone, weight: configuration.weight)
+            zone: configuration.zone, weight: configuration.weight, site: configuration.site)
     }
 
     static func findTopology(
@@ -104,7 +105,8 @@ extension Node {
         if !seeds.isFounder {
             // A directory that existed may be a volume whose content was lost.
             let rule: Joining.FoundingRule =
-                !seeds.isFirst ? .never : try mayFound(facts) ? .ifNoMemberRuns : .ifAllAreNew
+                !seeds.isFirst || configuration.isWitness
+                ? .never : try mayFound(facts) ? .ifNoMemberRuns : .ifAllAreNew
             let admittance = Admittance(
                 configuration: configuration, sockets: sockets, seeds: seeds,
                 description: description, life: past.life, log: log
@@ -121,6 +123,7 @@ extension Node {
         if let joined {
             (topology, consensus) = (joined, .empty)
         } else {
+            try configuration.checkSite(foundingAt: configuration.foundingLevel)
             try permitFounding(facts)
             topology = try founded(by: description, configuration, facts)
             consensus = RaftStored(
@@ -149,7 +152,7 @@ extension Node {
         var random = SeededRandom.fromSystem()
         let clusterID = UniqueID(using: &random)
         let (n, partitions) = (configuration.n, configuration.partitions)
-        let level = configuration.featureLevel.map { FeatureLevel(rawValue: UInt8($0)) } ?? .highest
+        let level = configuration.foundingLevel
         let before: Topology?
         do throws(StorageError) {
             before = try facts.restoredTopology()
@@ -282,5 +285,11 @@ extension Node {
             log.error("failed to close the database", ["reason": .describing(error)])
             storage.close()
         }
+    }
+}
+
+extension Configuration {
+    fileprivate var foundingLevel: FeatureLevel {
+        featureLevel.map { FeatureLevel(rawValue: UInt8($0)) } ?? .highest
     }
 }

@@ -45,6 +45,7 @@ final class NodeServices: Sendable {
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
     let addresses: PeerAddresses
+    let wanSchedule = SharedWANSchedule()
     /// The time that the members agree on: what all that has to do with data goes by.
     let clock: SharedClock
     /// Partitions rewritten because the disk was nearly full.

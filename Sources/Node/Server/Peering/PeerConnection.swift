@@ -32,6 +32,8 @@ final class PeerConnection: StreamHandler {
     }
 
     private static let greetingSecondsMax = 5
+    /// A peer behind a cut WAN gives its connection up without closing this end.
+    private static let remoteKeepAliveSeconds: UInt32 = 30
     /// A joiner waits half as long for its answer.
     private static let joinerSecondsMax = 30
     /// A joiner says little and waits for one answer.
@@ -100,7 +102,7 @@ final class PeerConnection: StreamHandler {
         guard ownLife == services.lives.life, services.admit(run.id, life: run.life) else {
             return close()
         }
-        castOutIfGone()
+        followTopology()
         receiveFrames(stream)
     }
 
@@ -117,6 +119,10 @@ final class PeerConnection: StreamHandler {
         let queuedBytes = output.queuedBytes
         if queuedBytes > 2 * PeerOutput.answerBytesMax, case .differs(let id, _) = message {
             // One read may hold a thousand checks, each of them answered by a large object.
+            output.append(.refused(id: id, .overloaded))
+        } else if let channel = output.channel, case .treeTold(let id, _) = message,
+            !channel.admits(message)
+        {
             output.append(.refused(id: id, .overloaded))
         } else if queuedBytes > 3 * PeerOutput.answerBytesMax {
             output.append(reads.rejection(replacing: message) ?? message)
@@ -153,6 +159,8 @@ final class PeerConnection: StreamHandler {
         if isPlaintext, plaintextGrace.endsWithThisSecond(services.tls.mode) {
             return drop(PlaintextGrace.reason)
         }
+        // What the rate limit has kept back may have left without filling the socket.
+        if output.channel != nil, let stream, output.queuedBytes == 0 { streamDrained(stream) }
         let secondsMax: Int
         switch state {
         case .awaitingHello, .awaitingProof: secondsMax = Self.greetingSecondsMax
@@ -173,6 +181,7 @@ final class PeerConnection: StreamHandler {
     // MARK: StreamHandler
 
     func streamReceived(_ stream: TCPStream, _ bytes: Span<UInt8>) {
+        output.channel?.traffic.counts.receivedBytes += bytes.count
         reader.append(bytes)
         receiveFrames(stream)
     }
@@ -313,7 +322,7 @@ final class PeerConnection: StreamHandler {
             if !host.isLinked(to: hello.number) || stream.isEncrypted {
                 services.look(for: hello.number)
             }
-            castOutIfGone()
+            followTopology()
             guard case .outcast = state else { return }
             services.log.warn(
                 "a node that was removed from the cluster has reconnected",
@@ -323,8 +332,10 @@ final class PeerConnection: StreamHandler {
 
     /// To be called when the topology has changed. Whoever is no member any more hears of the
     /// topology that says so, and of nothing else.
-    func castOutIfGone() {
+    func followTopology() {
         guard case .member(let node) = state else { return }
+        output.route(to: node, over: host.wan)
+        if output.channel != nil { stream?.setKeepAlive(idleSeconds: Self.remoteKeepAliveSeconds) }
         if let reason = host.topology.featureLevel.refusal(ofNodeSupporting: levels) {
             return drop(reason)
         }
@@ -337,14 +348,16 @@ final class PeerConnection: StreamHandler {
 
     private func takeMessages(_ payload: [UInt8], from node: NodeNumber?) {
         do {
-            var messages = try PeerPayloadReader(payload)
+            var messages = try host.read(payload)
             // For the whole frame: an unowned reference is counted at each use.
             let host = host
             if let node { host.hear(messages.header, from: node) }
+            let channel = output.channel
             while let message = try messages.next() {
                 if case .control(let bytes) = message {
                     takeControl(bytes, from: node)
                 } else if let node {
+                    channel?.carriesData = true
                     reads.note(message)
                     host.route(message, from: node, link: id, messages.header)
                 } else {

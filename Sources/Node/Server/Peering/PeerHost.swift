@@ -12,6 +12,7 @@ protocol PeerHost: AnyObject {
     var loop: EventLoop { get }
     var number: NodeNumber { get }
     var topology: Topology { get }
+    var wan: WAN { get }
 
     /// This loop's connection to `node` for requests, or for control, is there.
     func linkOpened(to node: NodeNumber)
@@ -73,4 +74,13 @@ protocol PeerServices: AnyObject, Sendable {
     func linkBroke(to node: NodeNumber)
     /// For the control plane; nil: from a node that joins.
     func receiveControl(_ bytes: [UInt8], from node: NodeNumber?, on link: LinkID)
+}
+
+extension PeerHost {
+    /// Opens a frame's payload, whether it is compressed or not.
+    @inline(__always)
+    func read(_ payload: [UInt8]) throws(DecodingError) -> PeerPayloadReader {
+        guard CompressedFrame.isCompressed(payload) else { return try PeerPayloadReader(payload) }
+        return try PeerPayloadReader(try wan.compressor.decompress(payload))
+    }
 }

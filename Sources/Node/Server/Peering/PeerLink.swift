@@ -36,6 +36,12 @@ final class PeerLink: StreamHandler {
     /// From connecting to the end of the handshake, and between a request and a sign of life: a
     /// process that stands still, or a machine that is gone, closes no connection.
     private static let silentSecondsMax = 5
+    /// For requests to another region, where a few lost segments in a row take seconds to repeat.
+    /// The control link detects an outage sooner.
+    private static let remoteSilentSecondsMax = 15
+    /// A peer in another region lags after 2 s and not after half a second, which may be one round
+    /// trip.
+    private static let remoteTickDivisor = 4
     /// After so many, another run of the other side is not taken for a copy.
     private static let doubtfulSecondsMax = 2
     /// What control planes say waits for a peer at most: some of the largest topologies. They say
@@ -66,6 +72,9 @@ final class PeerLink: StreamHandler {
     /// In which the other side has said nothing though something is awaited.
     private var silentSeconds = 0
     private var isAwaiting = false
+    /// `TCPStream.tookNs` a second ago.
+    private var tookNs: UInt64 = 0
+    private var skippedTicks = 0
     private var lastProblem = ""
     /// When the other side's clock was taken down last; 0: not on this connection.
     private var clockHeardNs: UInt64 = 0
@@ -105,6 +114,9 @@ final class PeerLink: StreamHandler {
             refusedCount += 1
             return false
         }
+        if let channel = output.channel, message.requestID != nil, !channel.admits(message) {
+            return false
+        }
         output.append(message, by: view)
         if message.isAnsweredSoon { isAwaiting = true }
         if message.requestID != nil { backlog.noteSent() }
@@ -120,7 +132,8 @@ final class PeerLink: StreamHandler {
 
     /// To be called every 10 ms.
     func ticked() {
-        backlog.tick()
+        skippedTicks = output.channel == nil ? 0 : (skippedTicks + 1) % Self.remoteTickDivisor
+        if skippedTicks == 0 { backlog.tick() }
         if owesDrainConfirmation, backlog.count == 0 { confirmDrain() }
     }
 
@@ -148,6 +161,18 @@ final class PeerLink: StreamHandler {
         if isReady, let reason = level.refusal(ofNodeSupporting: levels) { drop(reason) }
     }
 
+    /// To be called when the topology has changed.
+    func followRegion() {
+        output.route(to: node, over: host.wan)
+        output.channel?.carriesData = purpose == .requests
+    }
+
+    /// Frees what waits for a peer behind a cut WAN. A new connection also works as soon as the WAN
+    /// does, while TCP may have backed off for minutes on the old one.
+    func reconnectIfRemote() {
+        if isReady, output.channel != nil { drop("declared dead by the failure detector") }
+    }
+
     /// Something was learnt about where the other side is.
     func look() {
         guard !isReady else { return switchover.tryAgainSoon() }
@@ -173,12 +198,22 @@ final class PeerLink: StreamHandler {
     func secondPassed() {
         if isPlaintext { considerTLS() }
         guard isAwaiting else { return }
+        let isRemote = output.channel?.carriesData == true
+        if isRemote, isTransmitting() { silentSeconds = 0 }
         silentSeconds += 1
         if silentSeconds > Self.doubtfulSecondsMax, purpose == .control {
             services.lives.unlink(nodeID)
         }
-        guard silentSeconds > Self.silentSecondsMax else { return }
-        drop("nothing received for \(Self.silentSecondsMax) s")
+        let secondsMax = isRemote && isReady ? Self.remoteSilentSecondsMax : Self.silentSecondsMax
+        guard silentSeconds > secondsMax else { return }
+        drop("nothing received for \(secondsMax) s")
+    }
+
+    /// Whether requests are still leaving: on a slow link a large value takes longer than any
+    /// timeout, and would never arrive.
+    private func isTransmitting() -> Bool {
+        let before = exchange(&tookNs, with: stream?.tookNs ?? 0)
+        return tookNs > before || output.channel?.delaysForeground == true
     }
 
     private func connect() {
@@ -222,6 +257,7 @@ final class PeerLink: StreamHandler {
         guard stream === self.stream else { return stream.close() }
         isAwaiting = false
         silentSeconds = 0
+        output.channel?.traffic.counts.receivedBytes += bytes.count
         reader.append(bytes)
         while !stream.isClosed {
             switch reader.next() {
@@ -401,7 +437,7 @@ final class PeerLink: StreamHandler {
 
     private func receiveFrame(_ payload: [UInt8]) {
         do {
-            var messages = try PeerPayloadReader(payload)
+            var messages = try host.read(payload)
             // For the whole frame: an unowned reference is counted at each use.
             let host = host
             host.hear(messages.header, from: node)

@@ -23,6 +23,7 @@ final class PeerTable {
     private var lastSerial: UInt64 = 0
     private let dirty = DirtyPeers()
     private var hasTicked = false
+    let wan = WAN()
     /// More than this waiting for one peer means that it does not read, and new requests to it are
     /// refused: this loop's part of `peer-queue-max`.
     var queueBytesMax = 0
@@ -40,12 +41,14 @@ final class PeerTable {
         _ topology: Topology, _ host: any PeerHost, _ services: any PeerServices
     ) {
         services.addresses.update(topology)
+        wan.update(topology, as: host.number)
         let gone = links.compactMap { $0?.node }.filter { topology.standing(of: $0) != .member }
         update(&links, .requests, topology, host, services)
         // Their requests and locks would otherwise last until they time out.
         for node in gone { host.linkClosed(to: node) }
         if host.index == 0 { update(&controlLinks, .control, topology, host, services) }
-        for connection in accepted.values { connection.castOutIfGone() }
+        for link in links + controlLinks { link?.followRegion() }
+        for connection in accepted.values { connection.followTopology() }
     }
 
     private func update(
@@ -95,6 +98,12 @@ final class PeerTable {
         let index = Int(node.rawValue)
         if index < links.count { links[index]?.look() }
         if index < controlLinks.count { controlLinks[index]?.look() }
+    }
+
+    /// The failure detector has declared the node dead.
+    func noteDead(_ node: NodeNumber) {
+        let index = Int(node.rawValue)
+        if index < links.count { links[index]?.reconnectIfRemote() }
     }
 
     func isControlReady(_ node: NodeNumber) -> Bool {
@@ -181,11 +190,13 @@ final class PeerTable {
     func secondPassed() {
         for link in links + controlLinks { link?.secondPassed() }
         for connection in accepted.values { connection.secondPassed() }
+        wan.secondPassed()
     }
 
     /// To be called every 10 ms.
     func ticked() {
         for link in links { link?.ticked() }
+        wan.ticked()
         hasTicked = true
     }
 
@@ -263,10 +274,29 @@ final class PeerOutput {
     /// Frames that wait for `release`; nil while they are written at once.
     private var held: [[UInt8]]?
     private var heldBytes = 0
+    /// Nil unless the peer is in another region.
+    private(set) var channel: WANChannel?
 
     init(dirty: DirtyPeers) { self.dirty = dirty }
 
-    var queuedBytes: Int { (stream?.queuedBytes ?? 0) + fullBytes + openBytes + heldBytes }
+    var queuedBytes: Int {
+        (stream?.queuedBytes ?? 0) + fullBytes + openBytes + heldBytes + (channel?.queuedBytes ?? 0)
+    }
+
+    /// Sends through a `WANChannel` from now on, if the node is in another region.
+    func route(to node: NodeNumber, over wan: WAN) {
+        guard let traffic = wan.traffic(with: node) else { return }
+        channel = channel ?? WANChannel(wan, traffic)
+        channel?.traffic = traffic
+    }
+
+    /// Writes what the rate limit has kept back. Returns whether more is waiting.
+    func writeFrames(dueBy nowNs: UInt64) -> Bool {
+        while let frame = channel?.takeFrame(dueBy: nowNs) {
+            if let stream { transmit(frame, to: stream) }
+        }
+        return channel?.isWaiting ?? false
+    }
 
     /// Keeps frames back from now on.
     func hold() { held = held ?? [] }
@@ -279,7 +309,18 @@ final class PeerOutput {
     }
 
     @inline(__always)
-    private func write(_ frame: [UInt8], to stream: TCPStream) {
+    private func write(
+        _ frame: [UInt8], _ priority: WANSchedule.Priority = .foreground, to stream: TCPStream
+    ) {
+        guard let channel else { return transmit(frame, to: stream) }
+        guard let due = channel.submit(frame, priority) else {
+            return channel.wan.noteWaiting(self)
+        }
+        transmit(due, to: stream)
+    }
+
+    @inline(__always)
+    private func transmit(_ frame: [UInt8], to stream: TCPStream) {
         dirty.frameCount += 1
         guard held != nil else { return stream.write(frame) }
         heldBytes += frame.count
@@ -287,12 +328,18 @@ final class PeerOutput {
     }
 
     func append(_ message: PeerMessage, by view: PlacementView? = nil) {
+        if channel?.setAside(message, by: view) == true { return markDirty() }
         if openBytes >= Self.frameSizeMax || !writer.agrees(with: view) {
             fullBytes += openBytes
             full.append(writer)
             writer = PeerFrameWriter()
         }
         openBytes = writer.append(message, by: view)
+        markDirty()
+    }
+
+    @inline(__always)
+    private func markDirty() {
         guard !isDirty else { return }
         isDirty = true
         dirty.add(self)
@@ -310,10 +357,15 @@ final class PeerOutput {
             openBytes = 0
             write(writer.take(header: header), to: stream)
         }
+        guard let channel else { return }
+        for frame in channel.takeBackground(header: header) {
+            write(frame, .background, to: stream)
+        }
     }
 
     func clear() {
         (held, heldBytes) = (nil, 0)
+        channel?.clear()
         full.removeAll()
         fullBytes = 0
         writer = PeerFrameWriter()

@@ -138,7 +138,7 @@ public struct Consistency: Sendable, Equatable {
 
     /// For a global key, which has `n` replicas in each region. A number that is a majority of `n`,
     /// or part of quorums that overlap there, becomes at least a majority of all `replicas`.
-    func spanning(_ replicas: Int, eachRegionHaving n: Int) -> Consistency {
+    package func spanning(_ replicas: Int, eachRegionHaving n: Int) -> Consistency {
         let overlaps = counts.r.of(n) + counts.w.of(n) > n
         func raised(_ count: Count, overlapping other: Count? = nil) -> Count {
             let isNeeded = other.map { overlaps && $0.quorum != .all } ?? false

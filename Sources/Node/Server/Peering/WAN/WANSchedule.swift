@@ -1,0 +1,66 @@
+internal import MartletPeerProtocol
+internal import Synchronization
+
+/// Gives each frame to another region a departure time, so that a node keeps 'wan-rate-max'.
+///
+/// This is the generic cell rate algorithm with two clocks. Foreground frames wait only for one
+/// another, and background frames for all. So a large batch of hints delays no client, and the
+/// background gets the rate that the foreground leaves.
+struct WANSchedule: Sendable {
+    enum Priority: Sendable {
+        case foreground
+        /// Hinted handoff, anti-entropy and streaming.
+        case background
+    }
+
+    /// Unused time that may be made up for: a few of the ticks at which frames leave.
+    private static let burstNs: UInt64 = 50_000_000
+    /// A quarter of the default request timeout.
+    private static let foregroundWaitNsMax: UInt64 = 250_000_000
+    /// Well within the timeouts of maintenance, so that nothing is sent twice.
+    private static let backgroundWaitNsMax: UInt64 = 3_000_000_000
+
+    /// Bytes per second.
+    let rate: Int
+    /// When the foreground frames so far, and all frames, will have been paid for.
+    private var foregroundNs: UInt64 = 0
+    private var allNs: UInt64 = 0
+
+    init(rate: Int) { self.rate = rate }
+
+    /// Whether a further message would leave soon enough to be of use.
+    func admits(_ priority: Priority, nowNs: UInt64) -> Bool {
+        switch priority {
+        case .foreground: foregroundNs <= nowNs + Self.foregroundWaitNsMax
+        case .background: allNs <= nowNs + Self.backgroundWaitNsMax
+        }
+    }
+
+    /// Returns when a frame of `size` bytes may leave.
+    mutating func reserve(_ size: Int, _ priority: Priority, nowNs: UInt64) -> UInt64 {
+        let costNs = UInt64(size) * 1_000_000_000 / UInt64(rate)
+        let earliestNs = nowNs - min(nowNs, Self.burstNs)
+        let departureNs = max(priority == .foreground ? foregroundNs : allNs, earliestNs)
+        if priority == .foreground { foregroundNs = departureNs + costNs }
+        allNs = max(allNs, earliestNs) + costNs
+        return departureNs
+    }
+}
+
+/// The node's schedule, which all loops share; nil without a limit. Any thread.
+final class SharedWANSchedule: Sendable {
+    let value = Mutex<WANSchedule?>(nil)
+}
+
+extension PeerMessage {
+    var priority: WANSchedule.Priority {
+        switch self {
+        case .handoff, .tree, .treeTold: .background
+        case .write, .intent, .check, .lock, .unlock, .cellsWanted, .hint, .hintsWanted,
+            .epochWanted, .forward, .execute, .wait, .bound, .log, .wrote, .wroteBeside,
+            .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused,
+            .control:
+            .foreground
+        }
+    }
+}
