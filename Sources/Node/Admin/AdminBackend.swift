@@ -24,7 +24,7 @@ public protocol AdminBackend: Sendable {
     /// get another n by a plan, afterwards.
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?
+        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport
     /// Makes `change` first, unless the update would then be refused.
     func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)
@@ -55,6 +55,10 @@ public protocol AdminBackend: Sendable {
     func preview(_ dryRun: DryRun) throws(AdminError) -> TransferReport
     /// - Parameter plan: its number; nil for the one that this node knows.
     func steer(_ order: MovePlan.Order, plan: UInt64?) throws(AdminError) -> TransferReport
+    /// Asks all members that can be reached.
+    func regions() throws(AdminError) -> RegionReport
+    /// Returns once the change is made, and what it moves is planned.
+    func changeRegions(_ change: RegionChange) throws(AdminError) -> TransferReport
     /// What the node does with its backups.
     func backup() throws(AdminError) -> BackupReport
     /// Begins with it, and returns at once.

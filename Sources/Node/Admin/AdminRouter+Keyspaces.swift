@@ -6,7 +6,7 @@ internal import MartletPlacement
 internal import MartletSettings
 
 extension AdminRouter {
-    private static let fieldNames = "n, r, w, pr, pw, dw, mode, atomicity, size_max or evict"
+    private static let fieldNames = "n, r, w, pr, pw, dw, mode, atomicity, scope, size_max or evict"
 
     func answerKeyspaces(
         _ request: HTTPRequest, _ method: String
@@ -25,20 +25,25 @@ extension AdminRouter {
             return .json(report.json)
         }
         let (quorums, n, mode, atomicity) = try policy(in: request.body)
+        let scope = try scope(in: request.body)
         let change = TopologyChange.setKeyspace(
-            prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity)
+            prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope)
         let report =
             if let update = try bound(of: .keyspace(prefix), in: request.body) {
                 try setBound(update, after: change)
             } else {
                 try backend.setKeyspace(
-                    prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity)
+                    prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope)
             }
         log.info("keyspace set", ["prefix": prefixText, "quorums": .describing(quorums)])
         if let n {
             let text = n.number.map(String.init) ?? "DEFAULT"
             log.info(
                 "keyspace replication factor changed", ["prefix": prefixText, "n": .text(text)])
+        }
+        if let scope {
+            let text = scope.scope?.name ?? "DEFAULT"
+            log.info("keyspace scope changed", ["prefix": prefixText, "scope": .text(text)])
         }
         if let atomicity {
             log.info(
@@ -58,7 +63,7 @@ extension AdminRouter {
             throw .refused("'database' must be 0 to \(Database.count - 1)")
         }
         let (quorums, n, mode, atomicity) = try policy(in: body)
-        guard quorums == Quorums(), n == nil, atomicity == nil,
+        guard quorums == Quorums(), n == nil, atomicity == nil, try scope(in: body) == nil,
             mode == nil || mode == .default || mode == .mode(.linearizable)
         else {
             throw .refused(
@@ -140,6 +145,7 @@ extension AdminRouter {
         var mode: Keyspace.Mode?
         var atomicity: Keyspace.Atomicity?
         for member in members where member.name != "size_max" && member.name != "evict" {
+            guard member.name != "scope" else { continue }
             let text = member.value.integer.map(String.init) ?? member.value.string ?? ""
             guard member.name != "n" else {
                 n = try replicas(text)
@@ -163,6 +169,13 @@ extension AdminRouter {
             quorums[name] = quorum
         }
         return (quorums, n, mode, atomicity)
+    }
+
+    private func scope(in body: [UInt8]) throws(AdminError) -> Keyspace.ScopeSetting? {
+        guard let field = try fields(in: body).last(where: { $0.name == "scope" }) else {
+            return nil
+        }
+        return try Keyspace.ScopeSetting(parsing: field.value.string ?? "")
     }
 
     private func mode(_ text: String) throws(AdminError) -> Keyspace.Mode {

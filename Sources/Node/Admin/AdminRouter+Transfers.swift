@@ -87,7 +87,7 @@ extension AdminRouter {
         node.integer.map(String.init) ?? node.string ?? ""
     }
 
-    private func json(in body: [UInt8]) throws(AdminError) -> JSON {
+    func json(in body: [UInt8]) throws(AdminError) -> JSON {
         do throws(JSON.ParsingError) {
             return try JSON(parsing: body)
         } catch {

@@ -37,6 +37,12 @@ public import MartletSettings
 ///     POST /v1/forget     `{"nodes": [3, 4]}` forgets members that are lost; /v1/remove, too
 ///     GET  /v1/recover    the same of a cluster that has lost a majority of its voters with them
 ///     POST /v1/recover    `{"nodes": [3, 4, 5]}` goes on without them
+///     GET  /v1/regions    `RegionReport`
+///     POST /v1/regions/add     `{"region": "us", "scope": "local"}` plans its replicas
+///     POST /v1/regions/remove  `{"region": "us"}` plans to take them and its members away
+///     POST /v1/regions/rename  `{"region": "default", "to": "eu"}`
+///     POST /v1/regions/scope   `{"scope": "global"}` sets the default scope
+///     GET, POST /v1/regions/forget   as /v1/forget, for all members of `region`
 ///     GET  /v1/backup     `BackupReport`
 ///     POST /v1/backup     `BackupOrder`: makes a backup of this node, or looks after those there
 ///     DELETE /v1/backup   ends what is under way of these
@@ -79,7 +85,8 @@ public struct AdminRouter: Sendable {
     /// What an orchestrator asks for, over and over.
     public static let probes = ["/health", "/ready"]
 
-    private static let routes: [(path: String, methods: [String])] = [
+    private static let routes = commonRoutes + regionRoutes
+    private static let commonRoutes: [(path: String, methods: [String])] = [
         ("/", ["GET"]), ("/health", ["GET"]), ("/ready", ["GET"]), ("/metrics", ["GET"]),
         ("/v1", ["GET"]), ("/v1/status", ["GET"]), ("/v1/ring", ["GET"]),
         ("/v1/statistics", ["GET"]),
@@ -187,6 +194,7 @@ public struct AdminRouter: Sendable {
         case "/v1/abort": return try answerOrder(.abort, request)
         case "/v1/forget", "/v1/remove": return try answerRemoval(.forget, request, method)
         case "/v1/recover": return try answerRemoval(.recover, request, method)
+        case let path where path.hasPrefix("/v1/regions"): return try answerRegions(request, method)
         case "/v1/backup": return try answerBackup(request, method)
         case "/v1/upgrade": return .json(try backend.upgrade().json)
         case "/v1/upgrade/finalize": return .json(try backend.finalizeUpgrade().json)

@@ -1,3 +1,5 @@
+public import MartletMembership
+
 /// A change whose plan is to be shown and not made: the parameters of `GET /v1/plan`.
 public enum DryRun: Equatable, Sendable {
     case leave([String])
@@ -5,6 +7,7 @@ public enum DryRun: Equatable, Sendable {
     case rezone(String, zone: String)
     case split(partitions: Int)
     case replicate(n: Int)
+    case region(RegionChange)
 
     /// Nil if the request has no parameters.
     init?(_ request: HTTPRequest) throws(AdminError) {
@@ -17,7 +20,10 @@ public enum DryRun: Equatable, Sendable {
             return number
         }
         let node = text("node") ?? ""
+        let scope = try text("scope").map(Scope.init(parsing:))
         let changes: [DryRun] = [
+            text("add_region").map { DryRun.region(.add($0, defaultScope: scope)) },
+            text("remove_region").map { DryRun.region(.remove($0)) },
             text("leave").map { DryRun.leave($0.split(separator: ",").map(String.init)) },
             try number("weight").map { DryRun.weigh(node, weight: $0) },
             text("zone").map { DryRun.rezone(node, zone: $0) },
@@ -27,8 +33,8 @@ public enum DryRun: Equatable, Sendable {
         let needsNode = text("weight") != nil || text("zone") != nil
         guard changes.count <= 1, needsNode != node.isEmpty else {
             throw .refused(
-                "name one change: leave=NODES, node=NODE with weight= or zone=, partitions= or "
-                    + "replicas=")
+                "name one change: leave=NODES, node=NODE with weight= or zone=, partitions=, "
+                    + "replicas=, add_region= or remove_region=")
         }
         guard let change = changes.first else { return nil }
         self = change

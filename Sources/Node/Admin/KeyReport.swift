@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletMembership
 public import MartletPlacement
 
 /// `GET /v1/explain?key=…`: where a key lives, and what each of its replicas has of it.
@@ -48,6 +49,7 @@ public struct KeyReport: Sendable {
         public var zone: String
         public var isReachable: Bool
         public var copy: Copy
+        public var region = Region.defaultName
 
         public init(number: Int, clientAddress: String, zone: String, isReachable: Bool, copy: Copy)
         {
@@ -115,6 +117,10 @@ public struct KeyReport: Sendable {
     public var quorums: QuorumReport
     /// Nil unless the key is linearizable.
     public var log: Log?
+    /// Nil in a cluster of one region.
+    public var scope: Scope?
+    /// Whether writes need a majority in every region.
+    public var writesToEachRegion = false
 
     public init(
         key: [UInt8], slot: Int, position: UInt64, partition: Int, replicas: [Replica],
@@ -134,10 +140,10 @@ public struct KeyReport: Sendable {
     /// Scripted against: names may be added, never changed.
     ///
     ///     {"key", "key_hex", "slot", "position", "partition", "keyspace", "keyspace_hex", "mode",
-    ///      "quorums": {"r", "w", "pr", "pw", "dw"}, "agree",
+    ///      "quorums": {"r", "w", "pr", "pw", "dw"}, "scope", "w_each", "agree",
     ///      "replicas": [{"number", "client_address", "zone", "reachable", "state", "error",
     ///                    "context", "digest", "type", "siblings", "tombstone", "value_bytes",
-    ///                    "expires_at_ms", "timestamp"}],
+    ///                    "expires_at_ms", "timestamp", "region"}],
     ///      "fallbacks": [4, 5], "log": null or {"leader", "preferred_leader", "entries", "lag"},
     ///      "hints": [{"holder", "target", "context", "digest", "siblings", "tombstone",
     ///                 "value_bytes"}]}
@@ -159,6 +165,8 @@ public struct KeyReport: Sendable {
             "keyspace_hex": keyspace.map(JSON.hexadecimal) ?? nil,
             "mode": .string(mode.rawValue),
             "quorums": quorums.json,
+            "scope": scope.map { .string($0.name) } ?? nil,
+            "w_each": .bool(writesToEachRegion),
             "agree": .bool(agree),
             "replicas": .array(replicas.map(\.json)),
             "fallbacks": .array(fallbacks.map(JSON.integer)),
@@ -225,6 +233,7 @@ extension KeyReport.Replica {
             "value_bytes": object.map { .integer($0.valueBytes) } ?? nil,
             "expires_at_ms": object?.expiresAtMs.map(JSON.exact) ?? nil,
             "timestamp": object?.timestamp.map(JSON.string) ?? nil,
+            "region": .string(region),
         ]
     }
 }

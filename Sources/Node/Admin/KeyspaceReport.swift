@@ -21,6 +21,7 @@ public struct KeyspaceReport: Sendable {
     /// Nil unless keys are entering or leaving `linearizable` mode.
     public var modeChange: Linearizable.Stage?
     public var bounds: [BoundReport] = []
+    public var regions = Regions()
 
     public init(
         epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
@@ -36,15 +37,17 @@ public struct KeyspaceReport: Sendable {
     ///
     ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt", "mode"},
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
-    ///                     "mode", "atomicity"}],
-    ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`]}
+    ///                     "mode", "atomicity", "scope"}],
+    ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`],
+    ///      "default_scope", "scope_change"}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
     /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it
     /// yet. `doubt` says what reads may miss, or is null. A keyspace's `mode` may be null too.
     /// `mode_change` is `draining`, `handoff`, `comparing` or null. `atomicity` is `strict` or
-    /// null.
+    /// null. `default_scope` is null in a cluster of one region, and a keyspace's `scope` where it
+    /// is the default. `w` may be `"EACH"`. `scope_change` is as in `RegionReport`.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
         return [
@@ -57,6 +60,8 @@ public struct KeyspaceReport: Sendable {
             "linearizable_databases": .array(linearizableDatabases.map { .integer($0.index) }),
             "mode_change": modeChange.map { .string($0.name) } ?? .null,
             "bounds": .array(bounds.map(\.json)),
+            "default_scope": regions.areSeveral ? .string(regions.defaultScope.name) : .null,
+            "scope_change": regions.scopeChange.map { .string($0.stage.name) } ?? .null,
         ]
     }
 
@@ -76,6 +81,7 @@ public struct KeyspaceReport: Sendable {
         members.append(JSON.Member("doubt", numbers.doubt(n: n).map(JSON.string) ?? .null))
         members.append(JSON.Member("mode", keyspace.mode.map { .string($0.rawValue) } ?? .null))
         members.append(JSON.Member("atomicity", keyspace.atomicity == .strict ? "strict" : .null))
+        members.append(JSON.Member("scope", keyspace.scope.map { .string($0.name) } ?? .null))
         return .object(members)
     }
 

@@ -26,7 +26,8 @@ public struct PlanReport: Sendable {
     private var changes: [String]
     private let left: Int
     private let isTiered: Bool
-    private let figures: PlacementFigures?
+    /// One for each region.
+    private let figures: [PlacementFigures]?
 
     /// Nil without a plan.
     ///
@@ -37,18 +38,22 @@ public struct PlanReport: Sendable {
         self.measures = measures
         left = topology.movesLeft
         isTiered = topology.isTiered || plan.formerKeyspaces != nil
-        changes = topology.members.flatMap { member in
+        changes = topology.regions.all.filter { $0.state != .serving }.map {
+            "region \($0.name) is \($0.state == .joining ? "added" : "removed")"
+        }
+        changes += topology.members.filter(topology.storesData).flatMap { member in
             Self.changes(of: member, plan).map { "node \(member.number) \($0)" }
         }
         if let former = plan.formerN { changes.append("n changes from \(former) to \(topology.n)") }
         changes += plan.formerKeyspaces.map { Self.changes(since: $0, topology) } ?? []
-        if goal.replicaCount < topology.nMax {
-            changes.append("keys will have \(goal.replicaCount) of their \(topology.nMax) replicas")
+        let wanted = topology.nMax * topology.regions.all.count { $0.state != .leaving }
+        if goal.replicaCount < wanted {
+            changes.append("keys will have \(goal.replicaCount) of their \(wanted) replicas")
         }
         let capacities = topology.capacities
         figures =
             judgesGoal && !capacities.isEmpty
-            ? PlacementFigures(table: goal, members: capacities, previous: topology.placement) : nil
+            ? topology.figures(of: goal, over: capacities, previous: topology.placement) : nil
     }
 
     private static func changes(since former: Keyspaces, _ topology: Topology) -> [String] {
@@ -99,8 +104,9 @@ public struct PlanReport: Sendable {
             product(vnodes, measures.vnodeBytes.map { Double($0) })
         }
         // Those of whole partitions are all that it knows of.
-        let least = isTiered ? nil : figures?.movesMin
-        let busiest = figures?.nodes.map { Double($0.moves) }.max()
+        let least = isTiered ? nil : figures?.compactMap(\.movesMin).reduce(0, +)
+        let busiest = figures?.flatMap(\.nodes).map { Double($0.moves) }.max()
+        let violations = figures?.map(\.zoneViolations).reduce(0, +)
         return [
             "number": .exact(plan.number),
             "state": .string("\(plan.state)"),
@@ -115,7 +121,7 @@ public struct PlanReport: Sendable {
             "moves_least": least.map(JSON.integer) ?? .null,
             "bytes_least": bytes(least.map { Double($0) }),
             "seconds_least": product(busiest, measures.vnodeSeconds),
-            "zone_violations": figures.map { JSON.integer($0.zoneViolations) } ?? .null,
+            "zone_violations": violations.map(JSON.integer) ?? .null,
         ]
     }
 

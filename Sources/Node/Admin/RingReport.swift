@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletMembership
 
 /// `GET /v1/ring`: which nodes replicate each partition, and how even that is.
 public struct RingReport: Sendable {
@@ -12,6 +13,7 @@ public struct RingReport: Sendable {
         public var vnodesAsked: Double
         public var firstPlaces: Int
         public var firstPlacesAsked: Double
+        public var region = Region.defaultName
 
         public init(
             number: Int, clientAddress: String, zone: String, weight: Int, vnodes: Int,
@@ -51,7 +53,7 @@ public struct RingReport: Sendable {
     ///
     ///     {"epoch", "partitions", "n", "zone_violations",
     ///      "nodes": [{"number", "client_address", "zone", "weight", "vnodes", "vnodes_asked",
-    ///                 "first_places", "first_places_asked"}],
+    ///                 "first_places", "first_places_asked", "region"}],
     ///      "table": [[1, 2, 3], …]}
     ///
     /// The table has an element for each partition, in ring order: partition i holds the slots from
@@ -73,6 +75,7 @@ public struct RingReport: Sendable {
                         "vnodes_asked": .number(node.vnodesAsked),
                         "first_places": .integer(node.firstPlaces),
                         "first_places_asked": .number(node.firstPlacesAsked),
+                        "region": .string(node.region),
                     ]
                 }),
             "table": .array(table.map { .array($0.map(JSON.integer)) }),

@@ -21,7 +21,7 @@ public struct StatisticsReport: Sendable {
     ///                   "targets": [node]},
     ///         "repair": {"age_seconds", "period_seconds", "keys_repaired"},
     ///         "tombstones": {"count", "age_seconds", "purged", "waits_for": [node]},
-    ///         "logs": `LogsReport`}}]}
+    ///         "logs": `LogsReport`, "regions": {name: `RegionFlow`}}}]}
     ///
     /// `commands`, `writes`, `errors`, `latency_us`, `keys_repaired` and `purged` count from the
     /// member's start. `latency_us` has the histogram's buckets that are not empty. What is not

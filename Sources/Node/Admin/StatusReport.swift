@@ -1,5 +1,6 @@
 internal import MartletBuild
 public import MartletEssentials
+public import MartletMembership
 
 /// `GET /v1/status`: the node that was asked, and the cluster as it sees it.
 public struct StatusReport: Sendable {
@@ -28,6 +29,7 @@ public struct StatusReport: Sendable {
         public var isLeaving: Bool
         /// It is yet to get its share.
         public var isJoining: Bool
+        public var site = Site()
 
         public init(
             id: String, number: Int, clientAddress: String, peerAddress: String,
@@ -139,6 +141,10 @@ public struct StatusReport: Sendable {
     public var load: LoadReport
     /// Nil if no key has ever been linearizable.
     public var logs: LogsReport?
+    /// Nil while all members are in one region.
+    public var regions: RegionReport?
+    /// Whether this node's `w` is `EACH`.
+    public var writesToEachRegion = false
 
     public init(
         clusterID: String?, number: Int?, id: String, uptimeSeconds: Int, unreadiness: String?,
@@ -183,15 +189,16 @@ public struct StatusReport: Sendable {
     ///               "connected_clients", "keys", "memory_bytes", "disk_free_bytes",
     ///               "disk_state", "unclean_starts"},
     ///      "cluster": {"id", "epoch", "authority", "partitions", "n", "n_max", "r", "w",
-    ///                  "doubts", "keyspaces", "moving", "plan", "feature_level"},
+    ///                  "doubts", "keyspaces", "moving", "plan", "feature_level", "w_each"},
     ///      "consensus": {"term", "leader", "voters", "learners", "voters_heard",
     ///                    "commit_index", "last_index", "log_bytes"},
     ///      "members": [{"id", "number", "client_address", "peer_address", "admin_address",
     ///                   "zone", "weight", "reachable", "liveness", "leaving", "self", "vnodes",
-    ///                   "vnodes_wanted", "first_places", "share", "joining"}],
+    ///                   "vnodes_wanted", "first_places", "share", "joining", "region",
+    ///                   "witness"}],
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
     ///      "waits": [`WaitReport`], "load": …, "logs": `LogsReport` or null,
-    ///      "bounds": [`BoundReport`]}
+    ///      "bounds": [`BoundReport`], "regions": `RegionReport` or null}
     ///
     /// `share` is the member's part of all vnodes, from 0 to 1. `vnodes_wanted` is another number
     /// than `vnodes` while partitions move. `liveness` is `alive`, `suspect` or `dead`; of `views`,
@@ -230,6 +237,7 @@ public struct StatusReport: Sendable {
                 "moving": .bool(isMoving),
                 "plan": plan.map(JSON.string) ?? nil,
                 "feature_level": .integer(featureLevel),
+                "w_each": .bool(writesToEachRegion),
             ],
             "consensus": consensus.json,
             "members": .array(
@@ -251,6 +259,8 @@ public struct StatusReport: Sendable {
                         "vnodes_wanted": .integer(member.vnodesWanted),
                         "first_places": .integer(member.firstPlaces),
                         "share": .number(Double(member.vnodes) / Double(max(1, vnodes))),
+                        "region": .string(member.site.region),
+                        "witness": .bool(member.site.isWitness),
                     ]
                 }),
             "views": .array(views.map(\.json)),
@@ -258,6 +268,7 @@ public struct StatusReport: Sendable {
             "load": load.json,
             "bounds": .array(bounds.map(\.json)),
             "logs": logs?.json ?? nil,
+            "regions": regions?.json ?? nil,
         ]
     }
 }

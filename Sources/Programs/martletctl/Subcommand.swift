@@ -20,6 +20,7 @@ struct Subcommand: Sendable {
     static let all: [Subcommand] = [
         status, ring, hints, repair, explain, keys, keyspace, plan, commit, pause, resume, abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
+        region,
         backup, restore, upgrade, autoscale, balance, config, metrics, placement, tls, version,
         help,
     ]
@@ -31,6 +32,7 @@ struct Subcommand: Sendable {
         switch name {
         case "repair": words.first != "now"
         case "keys": words.first == "hot" || words.first == "jobs"
+        case "region": words.first == "list"
         case "upgrade": words.first == "status"
         case "status", "ring", "hints", "explain", "plan", "transfers", "metrics": true
         default: false

@@ -107,6 +107,8 @@ final class StartingNode: AdminBackend {
     func status() throws(AdminError) -> StatusReport { throw refusal }
     func ring() throws(AdminError) -> RingReport { throw refusal }
     func statistics() throws(AdminError) -> StatisticsReport { throw refusal }
+    func regions() throws(AdminError) -> RegionReport { throw refusal }
+    func changeRegions(_: RegionChange) throws(AdminError) -> TransferReport { throw refusal }
     func hints() throws(AdminError) -> HintReport { throw refusal }
     func repair(listsPartitions: Bool) throws(AdminError) -> RepairReport { throw refusal }
     func compareNow(_ order: RepairOrder) throws(AdminError) -> RepairReport { throw refusal }
@@ -126,7 +128,7 @@ final class StartingNode: AdminBackend {
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?
+        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport { throw refusal }
 
     func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)

@@ -18,6 +18,7 @@ extension NodeAdmin {
         report.settingsByN = { QuorumReport(configuration.consistency(n: $0)) }
         report.mode = configuration.consistencyMode
         report.linearizableDatabases = topology.linearizable.databases
+        report.regions = topology.regions
         report.modeChange = topology.linearizable.change?.stage
         return report
     }
@@ -55,9 +56,11 @@ extension NodeAdmin {
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?
+        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport {
-        try change(.setKeyspace(prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity))
+        try change(
+            .setKeyspace(
+                prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope))
     }
 
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)

@@ -79,6 +79,7 @@ extension NodeAdmin {
             try stayingMembers([word], topology).map { .rezone($0.id, zone: zone) }
         case .split(let partitions): [.split(partitions: partitions)]
         case .replicate(let n): [.replicate(n: n)]
+        case .region(let change): [.region(change)]
         }
     }
 }

@@ -153,7 +153,12 @@ extension NodeAdmin {
                 "In \(bare) of \(topology.partitioning.count) partitions, some keys have no "
                     + "other replica at their replication factor: those keys are lost.")
         }
-        let placed = vnodes(of: members, topology)
+        let emptied = removal == .forget ? topology.regions(emptiedWithout: members) : []
+        texts += emptied.map {
+            "Region \($0) is removed, and w=EACH no longer waits for it. Writes that it had not "
+                + "yet sent to another region are lost. Its vnodes are dropped, not copied."
+        }
+        let placed = vnodes(of: members.filter { !emptied.contains($0.region) }, topology)
         let places = topology.partitioning.count * topology.placement.replicaCount
         switch removal {
         case .forget where placed == 0: texts.append("No vnodes need to be reassigned.")

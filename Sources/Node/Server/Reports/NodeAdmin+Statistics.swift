@@ -11,18 +11,17 @@ extension NodeAdmin {
     func statistics() throws(AdminError) -> StatisticsReport {
         let state = services.currentState
         let others = state.topology.featureLevel >= .topologySections ? state.reachable : []
+        let timeoutMs = Self.statisticsTimeoutMs + Self.wanAllowanceMs(state.topology)
         let latch = Latch<StatisticsExchange.Responses>()
         services.mailboxes[0].send(
             .call { host in
                 guard let exchange = host.shard?.control?.statistics else { return }
-                exchange.request(from: others, timeoutMs: Self.statisticsTimeoutMs) {
-                    latch.open($0)
-                }
+                exchange.request(from: others, timeoutMs: timeoutMs) { latch.open($0) }
             })
         let readings = try services.collect(timeoutMs: Self.loopTimeoutMs) { ShardReading($0) }
         let own = NodeStatistics(
             services, number: number, readings, nowNs: SystemClock.monotonicNs())
-        let responses = latch.wait(timeoutMs: Self.statisticsTimeoutMs + Self.loopTimeoutMs) ?? [:]
+        let responses = latch.wait(timeoutMs: timeoutMs + Self.loopTimeoutMs) ?? [:]
         return StatisticsReport(
             nodes: state.topology.members.map { member in
                 // A response that cannot be parsed is reported as none.

@@ -20,6 +20,9 @@ final class NodeAdmin: AdminBackend {
     /// An admin waits no longer for replicas, however patient requests are.
     private static let replicaTimeoutMsMax: UInt64 = 5000
 
+    /// What a question to all members gets in addition if some are in other regions.
+    static func wanAllowanceMs(_ topology: Topology) -> UInt64 { topology.spansRegions ? 500 : 0 }
+
     let services: NodeServices
     let number: NodeNumber
     let backups: BackupKeeper
@@ -66,18 +69,21 @@ final class NodeAdmin: AdminBackend {
         report.bounds = try keyspaces().bounds
         if topology.linearizable.isUsed { report.logs = LogsReport(total.logs) }
         report.waits = state.waits(configuration, as: number)
+        report.writesToEachRegion = configuration.w == .each
+        if topology.spansRegions { report.regions = try regions() }
         return report
     }
 
     /// Asks all members, which takes a round trip when all are well.
     private func views(_ topology: Topology) -> [StatusReport.View] {
+        let timeoutMs = Self.viewTimeoutMs + Self.wanAllowanceMs(topology)
         let latch = Latch<[MemberView]>()
         services.mailboxes[0].send(
             .call { host in
                 guard let detector = host.shard?.control?.detector else { return }
-                detector.askForViews(timeoutMs: Self.viewTimeoutMs) { latch.open($0) }
+                detector.askForViews(timeoutMs: timeoutMs) { latch.open($0) }
             })
-        let found = latch.wait(timeoutMs: Self.viewTimeoutMs + Self.loopTimeoutMs) ?? []
+        let found = latch.wait(timeoutMs: timeoutMs + Self.loopTimeoutMs) ?? []
         return topology.members.map { member in
             let view = found.first { $0.by == member.number }
             return StatusReport.View(
@@ -102,14 +108,17 @@ final class NodeAdmin: AdminBackend {
                 guard let index = topology.index(of: node) else { continue }
                 vnodesWanted[index] += 1
             }
-            for (place, node) in topology.placement.replicas(of: partition).enumerated() {
+            var regions: [String] = []
+            for node in topology.placement.replicas(of: partition) {
                 guard let index = topology.index(of: node) else { continue }
                 vnodes[index] += 1
-                if place == 0 { firstPlaces[index] += 1 }
+                guard !regions.contains(topology.members[index].region) else { continue }
+                regions.append(topology.members[index].region)
+                firstPlaces[index] += 1
             }
         }
         return topology.members.enumerated().map { index, member in
-            StatusReport.Member(
+            var row = StatusReport.Member(
                 id: member.id.description, number: Int(member.number.rawValue),
                 clientAddress: member.clientAddress, peerAddress: member.peerAddress,
                 adminAddress: member.adminAddress, zone: member.zone, weight: member.weight,
@@ -119,6 +128,8 @@ final class NodeAdmin: AdminBackend {
                 vnodes: vnodes[index], vnodesWanted: vnodesWanted[index],
                 firstPlaces: firstPlaces[index], isLeaving: member.isLeaving,
                 isJoining: topology.isJoining(member))
+            row.site = member.description.site
+            return row
         }
     }
 
@@ -126,25 +137,26 @@ final class NodeAdmin: AdminBackend {
 
     func ring() throws(AdminError) -> RingReport {
         let topology = services.currentState.topology
-        let capacities = topology.members.map {
+        let capacities = topology.members.filter(topology.storesData).map {
             Capacity(node: $0.number, weight: $0.weight, zone: $0.zone)
         }
-        let figures = PlacementFigures(
-            table: topology.placement, members: capacities, previous: nil)
-        let nodes = figures.nodes.map { figure in
-            RingReport.Holder(
+        let figures = topology.figures(of: topology.placement, over: capacities, previous: nil)
+        let nodes = figures.flatMap(\.nodes).map { figure in
+            var holder = RingReport.Holder(
                 number: Int(figure.node.rawValue),
                 clientAddress: topology.member(figure.node)?.clientAddress ?? "",
                 zone: figure.zone, weight: figure.weight, vnodes: figure.vnodes,
                 vnodesAsked: figure.vnodesAsked, firstPlaces: figure.firstPlaces,
                 firstPlacesAsked: figure.firstPlacesAsked)
+            holder.region = topology.member(figure.node)?.region ?? ""
+            return holder
         }
         let table = topology.partitioning.all.map { partition in
             topology.placement.replicas(of: partition).map { Int($0.rawValue) }
         }
         return RingReport(
-            epoch: topology.epoch, n: topology.n, zoneViolations: figures.zoneViolations,
-            nodes: nodes, table: table)
+            epoch: topology.epoch, n: topology.n,
+            zoneViolations: figures.map(\.zoneViolations).reduce(0, +), nodes: nodes, table: table)
     }
 
     // MARK: Explain
@@ -159,11 +171,13 @@ final class NodeAdmin: AdminBackend {
         let reachable = state.reachable
         let replicas = description.replicas.map { replica in
             let member = state.topology.member(replica.node)
-            return KeyReport.Replica(
+            var row = KeyReport.Replica(
                 number: Int(replica.node.rawValue), clientAddress: member?.clientAddress ?? "",
                 zone: member?.zone ?? "",
                 isReachable: replica.node == number || reachable.contains(replica.node),
                 copy: KeyReport.Replica.Copy(replica.copy, nowMs: services.clock.nowMs()))
+            row.region = member?.region ?? ""
+            return row
         }
         let placement = state.topology.placement
         let partition = placement.partitioning.partition(of: key.position)
@@ -187,6 +201,9 @@ final class NodeAdmin: AdminBackend {
             quorums: QuorumReport(consistency.bounded(by: count)))
         report.mode = state.topology.mode(
             of: key.bytes, in: key.database, otherwise: configuration.consistencyMode)
+        if state.topology.regions.areSeveral {
+            applyScope(of: key, consistency, state.topology, to: &report)
+        }
         if report.mode == .linearizable {
             let presumed = replicas.first(where: \.isReachable)?.number
             report.log = KeyReport.Log(
@@ -194,6 +211,28 @@ final class NodeAdmin: AdminBackend {
                 entries: log.entries, lag: log.lag)
         }
         return report
+    }
+
+    /// Corrects the quorums and the fallback nodes, which depend on the key's scope.
+    private func applyScope(
+        of key: ObjectKey, _ consistency: Consistency, _ topology: Topology,
+        to report: inout KeyReport
+    ) {
+        let (scope, isChanging) = ScopeRules(topology).access(to: key.bytes, in: key.database)
+        report.scope = scope
+        report.writesToEachRegion = isChanging || consistency.quorums.w == .each
+        let partition = topology.partitioning.partition(of: key.position)
+        guard scope == .local else {
+            let count = topology.placement.replicas(of: partition).count
+            let spanning = consistency.spanning(count, eachRegionHaving: topology.n)
+            return report.quorums = QuorumReport(spanning.bounded(by: count))
+        }
+        let count = topology.localReplicas(of: partition, for: number).count
+        report.quorums = QuorumReport(consistency.bounded(by: count))
+        let home = topology.homeRegion(of: number).name
+        report.fallbacks.removeAll {
+            topology.member(NodeNumber(rawValue: UInt16($0)))?.region != home
+        }
     }
 
     /// Asks the shard of the key, which asks all replicas.

@@ -36,7 +36,7 @@ struct NodeMetrics {
         process + clients + commands + engine + waiting + hints + members + consensus + peers
             + detector + log + repair + tombstones + OverloadMetrics(readings, total: total).all
             + total.loop.metrics + StorageMetrics(services).all + Metric.ofBounds(readings)
-            + backups
+            + backups + RegionMetrics(readings, state, node: number).all
     }
 
     private var backups: [Metric] { services.backups.withLock { $0?.history.metrics ?? [] } }

@@ -68,6 +68,10 @@ struct NodeStatistics {
             "tombstones": tombstones,
             "backups": services.backups.withLock { $0?.history.json ?? .null },
             "logs": topology.linearizable.isUsed ? LogsReport(total.logs).json : .null,
+            "regions": .object(
+                RegionReading.sum(readings).prefix(Self.listMax).map {
+                    JSON.Member($0.region, $0.reading.flow.json)
+                }),
         ]
     }
 

@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletSettings
 internal import MartletStorage
@@ -9,7 +10,8 @@ internal import Synchronization
 /// those who do, in one place. What /ready answers.
 ///
 /// Members are counted, not the replicas of each key: while some partitions lack a quorum, the node
-/// still serves the others, and taking it out of service would help nobody.
+/// still serves the others, and taking it out of service would help nobody. For the same reason a
+/// node needs only its home region if any keys are local.
 struct Readiness {
     var state: Reachability.State
     var configuration: Configuration
@@ -52,10 +54,20 @@ struct Readiness {
     }
 
     private func quorumObstacle(nowNs: UInt64) -> String? {
-        let needed = state.quorumNeeded(configuration)
-        let present = 1 + state.reachable.count
+        let topology = state.topology
+        let near = topology.hasLocalKeys ? node : nil
+        let home = near.map { topology.homeRegion(of: $0).name }
+        let holders = topology.members.filter { member in
+            topology.storesData(member) && (home == nil || member.region == home)
+        }
+        let needed = state.quorumNeeded(configuration, near: near)
+        let reachable = Set(state.reachable)
+        let present =
+            (node == nil ? 1 : 0)
+            + holders.count { $0.number == node || reachable.contains($0.number) }
         guard present >= needed else {
-            return "\(present) of \(state.topology.members.count) members can be reached, "
+            let members = "members" + (home.map { " of region \($0)" } ?? "")
+            return "\(present) of \(holders.count) \(members) can be reached, "
                 + "requests need \(needed)"
                 + (Self.absence(state, as: node).map { "; " + $0 } ?? "")
         }
@@ -101,6 +113,12 @@ struct Readiness {
         }
         guard clients >= clientsMax else { return nil }
         return "\(clients) clients are connected, which is the limit ('maxclients')"
+    }
+}
+
+extension Topology {
+    fileprivate var hasLocalKeys: Bool {
+        regions.areSeveral && ([[]] + keyspaces.prefixes).contains { scope(of: $0) == .local }
     }
 }
 

@@ -22,6 +22,7 @@ struct ShardReading: Sendable {
     let repair: [RepairStatistics]
     let purge: PurgeStatistics
     let bounds: [BoundStatistics]
+    let regions: [String: RegionReading]
 
     init(_ shard: Shard) {
         figures = ShardFigures(shard)
@@ -36,6 +37,7 @@ struct ShardReading: Sendable {
         repair = shard.dataPlane.maintenanceStatus.repairStatistics
         purge = shard.dataPlane.maintenanceStatus.purgeStatistics
         bounds = shard.dataPlane.boundStatistics
+        regions = RegionReading.all(of: shard)
         detector = shard.control?.detector.report
     }
 }

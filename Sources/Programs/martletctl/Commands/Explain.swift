@@ -58,7 +58,9 @@ private enum ExplainText {
             report["keyspace"]?.string.map { "Keyspace '\(Table.printable($0))'" }
             ?? "No keyspace"
         let mode = report["mode"]?.string.map { ", mode = \($0)" } ?? ""
-        return "\(origin): \(numbers.joined(separator: ", "))\(mode)\n"
+        let scope = report["scope"]?.string.map { ", scope = \(Table.printable($0))" } ?? ""
+        let each = report["w_each"] == true ? "; writes need a majority in each region" : ""
+        return "\(origin): \(numbers.joined(separator: ", "))\(mode)\(scope)\(each)\n"
     }
 
     private static func logLine(_ log: JSON) -> String {
@@ -88,7 +90,8 @@ private enum ExplainText {
 
     private static func table(_ replicas: [JSON]) -> String {
         var table = Table([
-            ("node", .right), ("clients", .left), ("zone", .left), ("state", .left),
+            ("node", .right), ("clients", .left), (RegionText.placeTitle(among: replicas), .left),
+            ("state", .left),
             ("type", .left), ("siblings", .right), ("bytes", .right), ("expires at ms", .right),
             ("timestamp", .left), ("digest", .left), ("context", .left),
         ])
@@ -96,7 +99,7 @@ private enum ExplainText {
             table.append([
                 "\(replica["number"]?.integer ?? 0)",
                 replica["client_address"]?.string ?? "",
-                replica["zone"]?.string ?? "",
+                RegionText.place(of: replica, among: replicas),
                 state(replica),
                 replica["type"]?.string ?? "",
                 replica["siblings"]?.integer.map(String.init) ?? "",

@@ -30,6 +30,11 @@ extension Subcommand {
             atomicity says what a transaction on ordered keys does when it cannot be atomic:
             available (the default) continues and counts it, and strict refuses it.
 
+            scope matters with several regions: local (a command waits only for its own region),
+            global (quorums and locks span all regions), or DEFAULT for the cluster's ('martletctl
+            help region'). It changes online, like the mode. w=EACH waits for a majority in every
+            region.
+
             size-max bounds the keys and values of one copy, as in 10gb; none removes the bound.
             With evict=lru the least recently used keys are deleted to keep it. With evict=none (the
             default) it is a quota: above it, writes that add data get an OOM error.
@@ -64,14 +69,18 @@ extension Subcommand {
 
 private enum KeyspaceText {
     private static let quorums = ["r", "w", "pr", "pw", "dw"]
-    private static let names = quorums + ["n", "mode", "atomicity"]
+    private static let names = quorums + ["n", "mode", "atomicity", "scope"]
 
     static func describe(_ report: JSON) -> String {
         let keyspaces = report["keyspaces"]?.elements ?? []
         let rest =
             text(ofSettings: report["settings"]) + databases(report) + modeChange(report)
-            + bounds(report)
+            + defaultScope(report) + bounds(report)
         guard !keyspaces.isEmpty else { return "No keyspaces: all keys use " + rest }
+        let hasScopes = ([report["default_scope"]] + keyspaces.map { $0["scope"] }).contains {
+            $0?.string != nil
+        }
+        let names = names.filter { $0 != "scope" || hasScopes }
         var table = Table([("prefix", .left)] + names.map { ($0, .right) })
         for keyspace in keyspaces {
             table.append(
@@ -79,6 +88,11 @@ private enum KeyspaceText {
         }
         let doubts = keyspaces.map { doubt(of: $0, "'\($0["prefix"]?.string ?? "")': ") }.joined()
         return table.text + doubts + "All other keys use " + rest
+    }
+
+    private static func defaultScope(_ report: JSON) -> String {
+        guard let scope = report["default_scope"]?.string else { return "" }
+        return "The default scope is \(Table.printable(scope)).\n"
     }
 
     private static func text(ofSettings settings: JSON?) -> String {
@@ -131,8 +145,8 @@ private enum KeyspaceText {
             guard sides.count == 2, (names + ["size-max", "evict"]).contains(String(sides[0]))
             else {
                 throw .usage(
-                    "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, size-max= or evict=, "
-                        + "not '\(word)'")
+                    "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, scope=, size-max= or "
+                        + "evict=, not '\(word)'")
             }
             let name = sides[0] == "size-max" ? "size_max" : String(sides[0])
             guard !members.contains(where: { $0.name == name }) else {
@@ -207,9 +221,10 @@ private enum KeyspaceText {
     }
 
     private static func modeChange(_ report: JSON) -> String {
-        guard let stage = report["mode_change"]?.string else { return "" }
-        return
-            "Keys are changing their mode (\(Table.printable(stage))). This needs every member, "
+        let scopes = RegionText.scopeChange(report)
+        guard let stage = report["mode_change"]?.string else { return scopes }
+        return scopes
+            + "Keys are changing their mode (\(Table.printable(stage))). This needs every member, "
             + "and is complete when 'martletctl keyspace list' no longer shows it.\n"
     }
 

@@ -48,23 +48,31 @@ extension Subcommand {
         })
 }
 
-private enum RemovalText {
-    static func run(
+enum RemovalText {
+    fileprivate static func run(
         _ path: String, _ done: String, _ invocation: CommandInvocation
     ) throws(Failure) -> String {
         let nodes = invocation.words.filter { $0 != "--plan" }
         guard !nodes.isEmpty, nodes.allSatisfy({ !$0.hasPrefix("-") }) else {
             throw .usage("usage: martletctl \(invocation.command.synopsis)")
         }
-        if nodes.count < invocation.words.count {
-            let list = AdminClient.encoded(nodes.joined(separator: ","))
-            return try invocation.show("\(path)?nodes=\(list)") { report in
+        return try run(
+            path, done, invocation,
+            query: "nodes=" + AdminClient.encoded(nodes.joined(separator: ",")),
+            body: ["nodes": .array(nodes.map(JSON.string))])
+    }
+
+    /// Posts `body`, or with `--plan` only shows what the removal in `query` would mean.
+    static func run(
+        _ path: String, _ done: String, _ invocation: CommandInvocation, query: String, body: JSON
+    ) throws(Failure) -> String {
+        if invocation.words.contains("--plan") {
+            return try invocation.show("\(path)?\(query)") { report in
                 let obstacle = report["obstacle"]?.string.map { "Blocked: \($0).\n" }
                 return describe(report, "Planned:")
                     + (obstacle ?? "Nothing blocks this change, as far as this node knows.\n")
             }
         }
-        let body = JSON.object([JSON.Member("nodes", .array(nodes.map { .string($0) }))])
         let answer = try invocation.client.send("POST", path, body: body)
         return try invocation.show(answer) { describe($0, "\(done):") }
     }

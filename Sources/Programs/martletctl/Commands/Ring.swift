@@ -39,14 +39,15 @@ private enum RingText {
 
     private static func nodes(_ nodes: [JSON]) -> String {
         var table = Table([
-            ("node", .right), ("clients", .left), ("zone", .left), ("weight", .right),
+            ("node", .right), ("clients", .left), (RegionText.placeTitle(among: nodes), .left),
+            ("weight", .right),
             ("vnodes", .right), ("target", .right), ("first", .right), ("target", .right),
         ])
         for node in nodes {
             table.append([
                 "\(node["number"]?.integer ?? 0)",
                 node["client_address"]?.string ?? "",
-                node["zone"]?.string ?? "",
+                RegionText.place(of: node, among: nodes),
                 "\(node["weight"]?.integer ?? 0)",
                 "\(node["vnodes"]?.integer ?? 0)",
                 Figures.decimal(node["vnodes_asked"]?.number ?? 0, digits: 2),

@@ -9,7 +9,8 @@ extension Subcommand {
             Prints the cluster as the queried node (marked *) sees it. 'share' is a member's part of
             the data, 'first' the partitions of which it is the first replica, and 'state' whether
             it is reachable. If any member cannot see another, a matrix follows: + alive, ? suspect,
-            - dead. A member without a row did not answer.
+            - dead. A member without a row did not answer. With several regions, it also prints
+            the table of 'martletctl region list'.
             """,
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)
@@ -32,15 +33,21 @@ private enum StatusText {
             + TransferText.describeWaits(status)
         return summary + nodeLine(node) + logsLine(status["logs"] ?? .null)
             + loadLines(status["load"] ?? .null) + "\n"
-            + table(members) + ViewText.describe(status["views"]?.elements ?? [])
+            + regionLines(status["regions"] ?? .null) + table(members)
+            + ViewText.describe(status["views"]?.elements ?? [])
+    }
+
+    private static func regionLines(_ regions: JSON) -> String {
+        regions == .null ? "" : RegionText.describe(regions) + "\n"
     }
 
     private static func clusterLine(_ cluster: JSON) -> String {
         guard let id = cluster["id"]?.string else { return "No cluster yet.\n" }
         let number = { (name: String) in "\(cluster[name]?.integer ?? 0)" }
+        let w = cluster["w_each"] == true ? "EACH" : number("w")
         return "Cluster \(Table.printable(id)): epoch \(number("epoch")), "
             + "\(number("partitions")) partitions, n = \(number("n")), r = \(number("r")), "
-            + "w = \(number("w"))\(keyspaces(cluster["keyspaces"]?.integer ?? 0))\n"
+            + "w = \(w)\(keyspaces(cluster["keyspaces"]?.integer ?? 0))\n"
     }
 
     /// What the settings may not have been meant to say.
@@ -153,7 +160,8 @@ private enum StatusText {
     private static func table(_ members: [JSON]) -> String {
         var table = Table([
             ("", .left), ("node", .right), ("clients", .left),
-            ("admin", .left), ("zone", .left), ("weight", .right), ("share", .right),
+            ("admin", .left), (RegionText.placeTitle(among: members), .left), ("weight", .right),
+            ("share", .right),
             ("first", .right), ("state", .left),
         ])
         for member in members {
@@ -162,7 +170,7 @@ private enum StatusText {
                 "\(member["number"]?.integer ?? 0)",
                 member["client_address"]?.string ?? "",
                 member["admin_address"]?.string ?? "",
-                member["zone"]?.string ?? "",
+                RegionText.place(of: member, among: members),
                 "\(member["weight"]?.integer ?? 0)",
                 Figures.percent(member["share"]?.number ?? 0),
                 "\(member["first_places"]?.integer ?? 0)",
@@ -182,6 +190,7 @@ private enum StatusText {
                 (member["vnodes"]?.number ?? 0) / max(1, member["vnodes_wanted"]?.number ?? 0)
             return "\(state), joining, \(Figures.decimal(min(part, 1) * 100, digits: 0)) %"
         }
-        return state + (member["leaving"]?.bool ?? false ? ", leaving" : "")
+        return state + (member["witness"] == true ? ", witness" : "")
+            + (member["leaving"]?.bool ?? false ? ", leaving" : "")
     }
 }

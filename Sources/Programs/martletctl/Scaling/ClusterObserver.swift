@@ -133,6 +133,7 @@ struct ClusterObserver {
     private func obstacle(
         _ status: JSON, _ reading: ClusterReading
     ) -> ClusterReading.Obstacle? {
+        guard status["regions"] ?? .null == .null else { return .regions }
         let away = (status["members"]?.elements ?? []).filter { member in
             // Who is only suspected, and answers, is there.
             ["dead", "lost"].contains(member["liveness"]?.string) || member["reachable"] != true

@@ -28,12 +28,15 @@ struct ClusterReading: Sendable {
         case moving
         case leaderless
         case disagreement
+        /// Loads and shares are not comparable between regions, and a provider knows of none.
+        case regions
         /// These cannot be reached by the others, or do not answer.
         case away([Int])
 
         var text: String {
             switch self {
             case .moving: "rebalancing is in progress"
+            case .regions: "clusters with several regions or a witness must be sized by hand"
             case .leaderless: "the cluster has no leader"
             case .disagreement: "the members do not agree on the topology yet"
             case .away(let nodes):
