@@ -62,6 +62,33 @@ groups:
           summary: "Martlet node {{ $labels.instance }} restarted after a crash"
           description: Look for the cause in its log and in the kernel's log.
 
+  - name: martlet-regions
+    rules:
+      - alert: MartletRegionUnreachable
+        expr: count by (job, region) (martlet_region_members_reachable == 0)
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Region {{ $labels.region }} is unreachable from {{ $value }} nodes"
+          description: >-
+            Check the WAN. If the region is lost for good, run `martletctl region forget`.
+      - alert: MartletRegionLagging
+        expr: max by (job, region) (martlet_region_lag_seconds) > 60
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Region {{ $labels.region }} is {{ $value | humanizeDuration }} behind"
+          description: >-
+            It serves stale data, and these writes would be lost with the region that made them.
+            Check its nodes, the WAN and `wan-rate-max`.
+      - alert: MartletScopeChangeStalled
+        expr: max by (job) (martlet_scope_change_in_progress) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Keys of {{ $labels.job }} have been changing their scope for an hour"
+          description: Their writes need every region meanwhile. Bring the missing nodes back.
+
   - name: martlet-requests
     rules:
       # Errors such as ERR and WRONGTYPE are the client's, and are not counted.

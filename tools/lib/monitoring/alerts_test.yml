@@ -9,6 +9,18 @@ tests:
         values: 1x19 0
       - series: 'up{job="martlet-bad"}'
         values: 0x20
+      - series: 'martlet_region_members_reachable{job="martlet-good", region="us"}'
+        values: 3x70
+      - series: 'martlet_region_members_reachable{job="martlet-bad", region="us"}'
+        values: 0x70
+      - series: 'martlet_region_lag_seconds{job="martlet-good", region="us"}'
+        values: 0.08x70
+      - series: 'martlet_region_lag_seconds{job="martlet-bad", region="us"}'
+        values: 0+60x70
+      - series: 'martlet_scope_change_in_progress{job="martlet-good"}'
+        values: 0x60 1x10
+      - series: 'martlet_scope_change_in_progress{job="martlet-bad"}'
+        values: 1x70
       - series: 'martlet_atomicity_fallbacks_total{job="martlet-good", reason="no_quorum"}'
         values: 3x20
       - series: 'martlet_atomicity_fallbacks_total{job="martlet-bad", reason="no_quorum"}'
@@ -201,6 +213,15 @@ tests:
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletWriteStall", alertstate="firing"})
         eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletRegionUnreachable", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletRegionLagging", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletScopeChangeStalled", alertstate="firing"})
+        eval_time: 70m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletHintsOld", alertstate="firing"})
         eval_time: 20m

@@ -67,7 +67,7 @@ def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
     # A metric with no samples shows no labels: make an error reply and a backup.
     cluster.nodes[0].send(["NO-SUCH-COMMAND"])
     labels: dict[str, set[str]] = {}
-    nodes = [*cluster.nodes, start_tls_node(cluster)]
+    nodes = [*cluster.nodes, start_tls_node(cluster), start_remote_node(cluster)]
     log = cluster.directory / "backup.log"
     words = ["--admin", f"127.0.0.1:{nodes[0].admin_port}", "backup", str(log.with_name("backups"))]
     if cluster.spawn("martletctl", words, log).wait() != 0:
@@ -86,6 +86,12 @@ def start_tls_node(cluster: Cluster) -> Node:
     return cluster.start("tls", {
         "partitions": 64, "tls": "optional", "tls-ca-cert-file": folder / "ca.crt",
         "tls-cert-file": folder / "localhost.crt", "tls-key-file": folder / "localhost.key"})
+
+
+def start_remote_node(cluster: Cluster) -> Node:
+    """The metrics of other regions have samples only if there is one."""
+    first = cluster.start("near", {"partitions": 64})
+    return cluster.start("far", {"region": "far", "join": f"127.0.0.1:{first.peer_port}"})
 
 
 def check_names(text: str, labels: dict[str, set[str]]) -> None:

@@ -49,6 +49,7 @@ function explanation(report) {
       ["Slot", report.slot], ["Partition", report.partition],
       ["Keyspace", report.keyspace === null ? "none" : userText(report.keyspace)],
       ["Quorums", quorums.join(", ")], ["Mode", report.mode],
+      report.scope && ["Scope", report.scope + (report.w_each ? ", w EACH" : "")],
       ...report.log ? [["Log leader", logLeader(report.log)]] : [],
       ["Fallback nodes", report.fallbacks.slice(0, 8).join(", ") || "none"]),
     html("div", { class: "scroller", tabindex: 0, role: "group", "aria-label": "Replicas of the key" },
@@ -90,7 +91,7 @@ const row = (name, zone, copy) => html("tr", {},
 
 const replicaRow = replica => row(
   [html("strong", {}, `Node ${replica.number}`), detail(clipped(replica.client_address))],
-  clipped(replica.zone), replica);
+  clipped(replica.region === "default" ? replica.zone : `${replica.region}/${replica.zone}`), replica);
 
 const hintRow = hint => row(
   [html("strong", {}, `Hint on node ${hint.holder}`), detail(`for node ${hint.target}`)],

@@ -10,6 +10,7 @@ import { followHotKeys, startUsage } from "./keys.js";
 import { showMaintenance } from "./maintenance.js";
 import { showNodes } from "./nodes.js";
 import { showPlan } from "./plan.js";
+import { showRegions } from "./regions.js";
 import { Ring } from "./ring.js";
 import { showFreshness, showOutage, showSummary } from "./summary.js";
 import { startTheme } from "./theme.js";
@@ -32,6 +33,7 @@ function show() {
   showPlan(cluster);
   ring.show(cluster);
   showNodes(cluster, history);
+  showRegions(cluster.status);
   traffic.show(cluster);
   showMaintenance(cluster);
   showBounds(cluster.status);

@@ -6,7 +6,7 @@ import * as format from "./format.js";
 import { badge, bar, clipped, detail, swatch } from "./widgets.js";
 
 const columns = [
-  { title: "Zone", cell: node => [clipped(node.zone), detail(`weight ${node.weight}`)] },
+  { title: "Zone", cell: place },
   { title: "Partitions", cell: partitions, class: "number" },
   { title: "Requests", cell: requests, class: "number" },
   { title: "Data", cell: data, class: "number" },
@@ -39,6 +39,10 @@ function age(node, cluster) {
   if (node.statistics) return `up ${format.duration(node.statistics.uptime_ms / 1000)}`;
   if (!node.lastKnown) return "no statistics";
   return `seen ${format.duration((cluster.readMs - node.lastKnownMs) / 1000)} ago`;
+}
+
+function place({ region, zone, witness, weight }) {
+  return [clipped(region === "default" ? zone : `${region}/${zone}`), detail(witness ? "witness" : `weight ${weight}`)];
 }
 
 function partitions(node) {

@@ -14,7 +14,7 @@ export function showSummary(cluster, warnings) {
     serious.length > 0 ? `(${serious.length}) ` : "");
   render(byId("viewpoint"), `Cluster ${facts.id.slice(0, 8)}, as seen from node ${node.number}`);
   render(byId("facts"), pairs(
-    ["Replication factor", facts.n], ["Quorums", `r ${facts.r}, w ${facts.w}`],
+    ["Replication factor", facts.n], ["Quorums", `r ${facts.r}, w ${facts.w_each ? "EACH" : facts.w}`],
     ["Keyspaces", facts.keyspaces], ["Topology epoch", facts.epoch],
     cluster.upgrade && ["Feature level", cluster.upgrade.level]));
   render(byId("outage"));

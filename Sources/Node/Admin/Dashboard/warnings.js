@@ -3,6 +3,7 @@
 import { diskLevel, diskUsage, isPurgeOverdue, isRepairOverdue, largest, states } from "./cluster.js";
 import * as format from "./format.js";
 import { obstacles } from "./plan.js";
+import { isLagging } from "./regions.js";
 import { code, userText } from "./widgets.js";
 
 const levels = ["critical", "warning", "notice"];
@@ -16,7 +17,7 @@ const warning = (kind, level, title, ...text) => ({ kind, level, title, text });
 
 /** `{ kind, level, title, text }`, the most severe first. */
 export function findWarnings(cluster, history) {
-  return [availability, membership, disks, load, rebalancing, replicas, builds, certificates, settings]
+  return [availability, regions, membership, disks, load, rebalancing, replicas, builds, certificates, settings]
     .flatMap(check => [...check(cluster, history)])
     .sort((a, b) => levels.indexOf(a.level) - levels.indexOf(b.level));
 }
@@ -48,6 +49,19 @@ function* availability({ reporting, status, nodes }) {
   for (const [reason, some] of byText(unready, node => [node.statistics.unreadiness])) {
     yield warning("unready", "critical", `${format.nodesAre(numbers(some))} not ready`,
       format.sentence(reason));
+  }
+}
+
+function* regions({ status }) {
+  for (const region of status.regions?.regions ?? []) {
+    if (region.reachable === 0) {
+      yield warning("region", "critical", `Region ${region.name} is unreachable`,
+        "It may only be cut off, and still be serving. If it is lost for good, run ",
+        code(`martletctl region forget ${region.name}`), ".");
+    } else if (isLagging(region)) {
+      yield warning("region", "warning", `Region ${region.name} is ${format.duration(region.lag_seconds)} behind`,
+        "Check its nodes, the WAN and ", code("wan-rate-max"), ".");
+    }
   }
 }
 
