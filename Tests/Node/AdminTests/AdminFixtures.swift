@@ -118,6 +118,40 @@ final class FixedBackend: AdminBackend {
         return try transfers()
     }
 
+    /// Node 1 in `eu`, which is two seconds ahead of node 2 in `us` and cannot reach it.
+    func regions() throws(AdminError) -> RegionReport {
+        try check()
+        func member(_ index: UInt64, _ region: String) -> MemberDescription {
+            MemberDescription(
+                id: UniqueID(high: 0, low: index),
+                addresses: MemberAddresses(
+                    peer: "a:\(index)", client: "b:\(index)", admin: "c:\(index)"),
+                zone: "z", weight: 100, site: Site(region: region))
+        }
+        var topology = Topology.founded(
+            by: member(1, "eu"), clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64,
+            featureLevel: .regions)
+        let changes: [TopologyChange] = [
+            .join(member(2, "us")), .region(.add("us", defaultScope: .local)),
+        ]
+        for change in changes {
+            do throws(TopologyRefusal) {
+                topology = try topology.applying(change, clusterIsEmpty: true)
+            } catch {
+                throw .refused(error.description)
+            }
+        }
+        let own: JSON = ["regions": ["us": ["lag_seconds": 2.0, "backlog_records": 7]]]
+        return RegionReport(
+            topology, at: NodeNumber(rawValue: 1), reachable: [],
+            StatisticsReport(nodes: [(number: 1, statistics: own), (number: 2, statistics: nil)]))
+    }
+
+    func changeRegions(_ change: RegionChange) throws(AdminError) -> TransferReport {
+        guard change == .add("us", defaultScope: .local) else { throw .refused("another change") }
+        return try transfers()
+    }
+
     func replicate(_ n: Int) throws(AdminError) -> TransferReport {
         guard n == 5 else { throw .refused("n is 1 to 9") }
         return try transfers()
@@ -220,10 +254,11 @@ final class FixedBackend: AdminBackend {
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?
+        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport {
         try check()
-        let keyspace = Keyspace(prefix: prefix, quorums: quorums, mode: mode?.mode)
+        let keyspace = Keyspace(
+            prefix: prefix, quorums: quorums, mode: mode?.mode, scope: scope?.scope)
         return KeyspaceReport(epoch: 8, n: 3, settings: Self.settings, keyspaces: [keyspace])
     }
 

@@ -124,6 +124,30 @@ import Testing
         #expect(other["keyspace_hex"] == .null)
     }
 
+    @Test func `a region's lag is unknown unless a member elsewhere has responded`() throws {
+        let report = try json(ask("GET", "/v1/regions"))
+        let regions = report["regions"]?.elements ?? []
+        #expect(report["default_scope"]?.string == "local")
+        #expect(regions.compactMap { $0["name"]?.string } == ["eu", "us"])
+        #expect(regions.compactMap { $0["complete"]?.bool } == [false, true])
+        #expect(regions.first?["lag_seconds"]?.number == nil)
+        #expect(regions.last?["lag_seconds"]?.number == 2)
+        #expect(regions.last?["backlog_records"]?.integer == 7)
+    }
+
+    @Test(
+        arguments: [
+            ("add", #"{"region": "us", "scope": "LOCAL"}"#, nil),
+            ("add", #"{"region": "us", "scope": "near"}"#, "'scope' must be local or global"),
+            ("rename", #"{"region": "us"}"#, "missing text field 'to'"),
+            ("forget", #"{"region": "asia"}"#, "there is no region asia"),
+        ] as [(String, String, String?)])
+    func `a change of regions is checked`(route: String, body: String, error: String?) throws {
+        let response = ask("POST", "/v1/regions/" + route, headers: jsonType, body: body)
+        #expect(response.status == (error == nil ? 200 : 400))
+        #expect(try json(response)["error"]?.string == error)
+    }
+
     @Test func `a keyspace is set, and unset, by any prefix`() throws {
         let set = try json(
             ask(
@@ -138,7 +162,7 @@ import Testing
                 [
                     "prefix": "\u{FFFD}a b", "prefix_hex": "ff612062", "r": 1, "w": "QUORUM",
                     "pr": nil, "pw": nil, "dw": nil, "n": nil,
-                    "doubt": .string(doubt), "mode": nil, "atomicity": nil,
+                    "doubt": .string(doubt), "mode": nil, "atomicity": nil, "scope": nil,
                 ]
             ])
         let unset = ask("DELETE", "/v1/keyspaces?prefix=%FF", headers: jsonType, body: "{}")
@@ -156,19 +180,19 @@ import Testing
             (
                 "?prefix=a", "{}",
                 "the body must set at least one of n, r, w, pr, pw, dw, mode, atomicity, "
-                    + "size_max or evict"
+                    + "scope, size_max or evict"
             ),
             ("?prefix=a", #"{"atomicity": 1}"#, "'atomicity' must be strict, available or DEFAULT"),
             (
                 "?prefix=a", "[1]",
                 "the body must set at least one of n, r, w, pr, pw, dw, mode, atomicity, "
-                    + "size_max or evict"
+                    + "scope, size_max or evict"
             ),
             ("?prefix=a", "{", nil),
             (
                 "?prefix=a", #"{"x": 3}"#,
                 "unknown field 'x': use n, r, w, pr, pw, dw, mode, atomicity, "
-                    + "size_max or evict"
+                    + "scope, size_max or evict"
             ),
             (
                 "?prefix=a", #"{"mode": 1}"#,

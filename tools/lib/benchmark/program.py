@@ -47,7 +47,8 @@ def parse(arguments):
         "--away", type=float, metavar="SECONDS",
         help="hints: how long the node is away (20; with --quick 5)")
     parser.add_argument(
-        "--write-rate", type=int, metavar="COUNT", help="hints: writes a second (5000)")
+        "--write-rate", type=int, metavar="COUNT",
+        help="hints: writes a second (5000); regions: five times each region's requests a second")
     parser.add_argument(
         "--hint-nodes", type=int, metavar="COUNT", help="hints: nodes, 3 or more (3)")
     parser.add_argument(

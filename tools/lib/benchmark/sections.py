@@ -7,6 +7,7 @@ from typing import Callable
 
 from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
+from . import regions
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -289,6 +290,7 @@ SECTIONS = {
     "purge": Section("a million keys deleted, a million expired, a node away", recovery.purge),
     "moves": Section(
         "members join, leave, are lost and weighed, the ring doubles, under load", moves.measure),
+    "regions": Section("two regions 80 ms apart: latency, a cut, the loss of one", regions.measure),
     "client": Section("MartletClient beside hiredis: rate, CPU, allocations", library.cost),
     "coordination": Section(
         "client-driven against server-driven, five and nine nodes", library.coordination),

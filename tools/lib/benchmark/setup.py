@@ -10,7 +10,8 @@ PACKAGES = {
     "etcd": ["etcd-server", "etcd-client"], "failover": [], "hints": [], "fairness": [],
     "disk": ["rocksdb-tools"], "repair": ["iproute2"], "moves": [], "types": ["redis-tools"],
     "instructions": ["valgrind", "binutils"], "client": ["valgrind", "redis-tools"],
-    "shards": [], "coordination": [], "balancing": [], "client-faults": ["iproute2", "nftables"]}
+    "shards": [], "regions": [],
+    "coordination": [], "balancing": [], "client-faults": ["iproute2", "nftables"]}
 PACKAGES_DEFAULT = ["redis-server"]
 
 

@@ -125,6 +125,8 @@ class Node:
         self.data = folder / "data"
         self.port, self.peer_port, self.admin_port = ports or [free_port() for _ in range(3)]
         self.binaries = Path()
+        # Added to the environment of its processes.
+        self.variables: dict[str, str] = {}
         self._log = folder / "log"
         self._log_start = 0
         self._process: subprocess.Popen[bytes] | None = None
@@ -151,9 +153,10 @@ class Node:
         }  # fmt: skip
         for name, value in (SETTINGS | places | dict(settings or {})).items():
             line += [f"--{name}", str(value)]
-        variables = environment()
+        variables = environment() | self.variables
         if "SERVER_PRELOAD" in variables:
-            variables["LD_PRELOAD"] = variables["SERVER_PRELOAD"]
+            libraries = [variables["SERVER_PRELOAD"], self.variables.get("LD_PRELOAD", "")]
+            variables["LD_PRELOAD"] = " ".join(libraries).strip()
         with self._log.open("ab") as log:
             self._log_start = log.tell()
             self._process = subprocess.Popen(
@@ -204,11 +207,15 @@ class Node:
         finally:
             connection.close()
 
-    def request(self, method: str, path: str) -> tuple[int, str, str]:
+    def request(self, method: str, path: str, body: object = None) -> tuple[int, str, str]:
         """The status, the Allow header and the body of the admin port's response."""
         connection = http.client.HTTPConnection(HOST, self.admin_port, timeout=WAIT_SECONDS_MAX)
         try:
-            connection.request(method, path)
+            if body is None:
+                connection.request(method, path)
+            else:
+                headers = {"Content-Type": "application/json"}
+                connection.request(method, path, json.dumps(body), headers)
             response = connection.getresponse()
             return response.status, response.getheader("Allow", ""), response.read().decode()
         finally:
@@ -219,6 +226,12 @@ class Node:
         if status != 200:
             raise ReplyError(f"GET {path}: {body}")
         return json.loads(body)
+
+    def post(self, path: str, body: object) -> Any:
+        status, _, answer = self.request("POST", path, body)
+        if status != 200:
+            raise ReplyError(f"POST {path}: {answer}")
+        return json.loads(answer)
 
     def martletctl(self, *arguments: object, status: int = 0) -> str:
         """Runs the martletctl of the release that this node runs."""

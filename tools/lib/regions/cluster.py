@@ -1,0 +1,107 @@
+"""Real nodes in several regions, with a `WAN` between them."""
+
+import contextlib
+import shutil
+import subprocess
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+from releases.nodes import Node, Nodes, wait_for, wait_until_healthy
+
+from .wan import WAN
+
+# The region of the witness.
+WITNESS = "third"
+
+
+class Cluster:
+    """Its nodes have their ports from the start, and run once they are started."""
+
+    def __init__(
+        self, regions: dict[str, list[Node]], wan: WAN, binaries: Path,
+        settings: Mapping[str, object],
+    ) -> None:  # fmt: skip
+        self.regions = regions
+        self.wan = wan
+        self._binaries = binaries
+        self._settings = settings
+        self._seed = next(iter(regions.values()))[0]
+
+    @property
+    def nodes(self) -> list[Node]:
+        return [node for nodes in self.regions.values() for node in nodes]
+
+    def start(self, node: Node, **overrides: object) -> None:
+        region = next(name for name, nodes in self.regions.items() if node in nodes)
+        settings = {**self._settings, "region": region, **overrides}
+        if region == WITNESS:
+            settings["witness"] = "yes"
+        if node is not self._seed:
+            settings["join"] = self._seed.peer_address
+        node.start(self._binaries, settings)
+
+    def form(self, scope: str = "local") -> None:
+        """Starts all nodes and adds all regions. Without data nothing has to move."""
+        for node in self.nodes:
+            self.start(node)
+        wait_until_healthy(self.nodes)
+        for name in list(self.regions)[1:]:
+            if name != WITNESS:
+                self._seed.martletctl("region", "add", name, "--scope", scope)
+        settle(self.nodes)
+
+
+@contextlib.contextmanager
+def running(
+    folder: Path, binaries: Path, sizes: Mapping[str, int], settings: Mapping[str, object]
+) -> Iterator[Cluster]:
+    """A cluster with so many nodes in each region. The first region founds it."""
+    library = folder / "redirect.so"
+    source = Path(__file__).with_name("redirect.c")
+    compiler = shutil.which("cc") or "clang"
+    subprocess.run([compiler, "-shared", "-fPIC", "-O1", "-o", library, source], check=True)
+    with Nodes(folder) as nodes:
+        regions = {
+            name: [nodes.add(f"{name}-{index + 1}") for index in range(size)]
+            for name, size in sizes.items()}
+        every = [node for members in regions.values() for node in members]
+        with WAN(node.peer_port for node in every) as wan:
+            for members in regions.values():
+                remote = [node.peer_port for node in every if node not in members]
+                pairs = " ".join(f"{port}:{wan.ports[port]}" for port in remote)
+                for node in members:
+                    node.variables = {"LD_PRELOAD": str(library), "REDIRECT_PORTS": pairs}
+            yield Cluster(regions, wan, binaries, settings)
+
+
+def settle(nodes: list[Node]) -> None:
+    """Waits until the nodes have one topology, in which nothing moves or changes."""
+
+    def is_settled() -> bool:
+        reports = []
+        for node in nodes:
+            reports.append(report := node.get("/v1/keyspaces"))
+            if report["moving"] or report["scope_change"] or report["mode_change"]:
+                return False
+        return len({report["epoch"] for report in reports}) == 1
+
+    wait_for("the topology to settle", is_settled)
+
+
+def regions_seen_by(node: Node) -> dict[str, Any]:
+    return {region["name"]: region for region in node.get("/v1/regions")["regions"]}
+
+
+def metric(node: Node, name: str, **labels: str) -> float:
+    """The sum of the samples with these labels."""
+    [family] = node.get(f"/v1/metrics?pattern={name}")["metrics"]
+    samples = [each for each in family["samples"] if labels.items() <= each["labels"].items()]
+    return float(sum(sample["value"] for sample in samples))
+
+
+def has_caught_up(node: Node, lag_seconds_max: float = 0) -> bool:
+    """Whether all members have responded, and no region is further behind."""
+    return all(
+        region["complete"] and region["lag_seconds"] <= lag_seconds_max
+        for region in regions_seen_by(node).values())
