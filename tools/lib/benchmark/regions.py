@@ -54,8 +54,8 @@ class Scenario:
     def driver(self, nodes: list[Node], seconds: float) -> Iterator[subprocess.Popen[str]]:
         """YCSB A at a fixed rate on the nodes of one region."""
         system = serving.System("Martlet", [(HOST, node.port) for node in nodes], [])
-        options = [
-            "--keys", KEYS, "--rate", self.rate, "--duration", seconds, "--seed", nodes[0].port, "a"]
+        options = ["--keys", KEYS, "--rate", self.rate, "--duration", seconds]
+        options += ["--seed", 1 if nodes is self.eu else 2, "a"]
         arguments = self.runner.arguments(system, options, connections=CONNECTIONS)
         with subprocess.Popen(arguments, stdout=subprocess.PIPE, text=True) as process:
             try:
@@ -160,7 +160,8 @@ class Scenario:
                 node.kill()
             _, failed = outcome(survivor)
         self.note("failed local requests when the other region dies", str(failed), "0", failed == 0)
-        self.note_missing("`w=EACH` writes lost with it", (from_us, self.eu[1]), (from_eu, self.eu[1]))
+        self.note_missing(
+            "`w=EACH` writes lost with it", (from_us, self.eu[1]), (from_eu, self.eu[1]))
 
     def note_missing(self, what: str, *checks: tuple[Ledger, Node]) -> None:
         missing = sum(len(ledger.missing_at(node)) for ledger, node in checks)

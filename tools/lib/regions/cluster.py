@@ -4,6 +4,7 @@ import contextlib
 import shutil
 import subprocess
 from collections.abc import Iterator, Mapping
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
@@ -41,10 +42,17 @@ class Cluster:
             settings["join"] = self._seed.peer_address
         node.start(self._binaries, settings)
 
+    def start_all(self, nodes: list[Node], **overrides: object) -> None:
+        """Starts the nodes together, so their numbers are in no particular order."""
+        if self._seed in nodes:
+            self.start(self._seed, **overrides)
+        others = [node for node in nodes if node is not self._seed]
+        with ThreadPoolExecutor(len(nodes)) as pool:
+            list(pool.map(lambda node: self.start(node, **overrides), others))
+
     def form(self, scope: str = "local") -> None:
         """Starts all nodes and adds all regions. Without data nothing has to move."""
-        for node in self.nodes:
-            self.start(node)
+        self.start_all(self.nodes)
         wait_until_healthy(self.nodes)
         for name in list(self.regions)[1:]:
             if name != WITNESS:
@@ -76,17 +84,23 @@ def running(
 
 
 def settle(nodes: list[Node]) -> None:
-    """Waits until the nodes have one topology, in which nothing moves or changes."""
+    """Waits until the nodes have one topology, in which nothing moves or changes.
 
-    def is_settled() -> bool:
-        reports = []
-        for node in nodes:
-            reports.append(report := node.get("/v1/keyspaces"))
-            if report["moving"] or report["scope_change"] or report["mode_change"]:
-                return False
-        return len({report["epoch"] for report in reports}) == 1
+    Each new epoch is progress, and renews the deadline.
+    """
+    epoch, is_settled = 0, False
 
-    wait_for("the topology to settle", is_settled)
+    def has_progressed() -> bool:
+        nonlocal epoch, is_settled
+        report = nodes[0].get("/v1/keyspaces")
+        is_settled = not (report["moving"] or report["scope_change"] or report["mode_change"])
+        is_settled = is_settled and all(
+            node.get("/v1/keyspaces")["epoch"] == report["epoch"] for node in nodes)
+        before, epoch = epoch, report["epoch"]
+        return is_settled or epoch > before
+
+    while not is_settled:
+        wait_for("the topology to settle", has_progressed)
 
 
 def regions_seen_by(node: Node) -> dict[str, Any]:

@@ -99,8 +99,7 @@ class Lifecycle(Case):
         self.lose_a_region()
 
     def name_the_existing_cluster(self) -> None:
-        for node in self.eu:
-            self.all.start(node, region="default")
+        self.all.start_all(self.eu, region="default")
         wait_until_healthy(self.eu)
         self.eu[0].call("MSET", *(word for n in range(100) for word in (f"old:{n}", n)))
         fill_hash(self.eu[0], "large", range(FIELDS))
@@ -113,8 +112,7 @@ class Lifecycle(Case):
     def add_a_region_under_load(self) -> None:
         first = self.eu[0]
         self.load(first)
-        for node in [*self.us, self.witness]:
-            self.all.start(node)
+        self.all.start_all([*self.us, self.witness])
         wait_until_healthy(self.all.nodes)
         self.load(self.us[0])
         self.assert_states(first, eu="serving", us="not_added", third="witness")
@@ -127,8 +125,8 @@ class Lifecycle(Case):
         settle(self.all.nodes)
         self.progress(*self.clients)
         self.assert_states(self.us[1], eu="serving", us="serving", third="witness")
-        vnodes = [member["vnodes"] for member in first.get("/v1/status")["members"]]
-        self.assertEqual(vnodes, [64] * 6 + [0])
+        held = [node.info()["partitions_held"] for node in self.all.nodes]
+        self.assertEqual(held, ["64"] * 6 + ["0"])
         self.assertEqual(self.us[1].call("HLEN", "large"), FIELDS)
         self.assertEqual(self.witness.call("GET", "old:7"), b"7")
 
@@ -187,7 +185,8 @@ class Lifecycle(Case):
         behind = regions_seen_by(eu)["us"]
         self.assertGreater(behind["lag_seconds"], 1)
         self.assertGreater(behind["backlog_records"], 0)
-        self.assertGreater(metric(self.eu[0], "martlet_region_lag_seconds", region="us"), 1)
+        lags = [metric(node, "martlet_region_lag_seconds", region="us") for node in self.eu]
+        self.assertGreater(max(lags), 1)
         self.assertRegex(eu.martletctl("status"), r"us +serving +0 of 3 +[\d.]+ s")
 
         self.all.wan.heal()
@@ -257,8 +256,7 @@ class Soak(Case):
     def test_a_plan_is_aborted_and_a_region_is_removed(self) -> None:
         cluster = self.cluster({"eu": 3, "us": 3, WITNESS: 1}, **{"wan-rate-max": "256kb"})
         eu, us, [witness] = cluster.regions.values()
-        for node in cluster.nodes:
-            cluster.start(node)
+        cluster.start_all(cluster.nodes)
         wait_until_healthy(cluster.nodes)
         for number in range(200):
             eu[0].call("SET", f"old:{number}", os.urandom(10_000))
@@ -314,14 +312,15 @@ class Soak(Case):
         eu, us = cluster.regions.values()
         wait_for("six voters", lambda: len(eu[0].get("/v1/status")["consensus"]["voters"]) == 6)
         client = self.load(eu[0])
+        lost = regions_seen_by(eu[0])["us"]["members"]
         for node in us:
             node.kill()
-        wait_for("a recovery", lambda: eu[0].post("/v1/recover", {"nodes": [4, 5, 6]}))
+        wait_for("a recovery", lambda: eu[0].post("/v1/recover", {"nodes": lost}))
         self.forget(eu[0], "us")
         settle(eu)
         for node in us:
             shutil.rmtree(node.data)
-            cluster.start(node)
+        cluster.start_all(us)
         wait_until_healthy(cluster.nodes)
         eu[0].martletctl("region", "add", "us", "--scope", "local")
         settle(cluster.nodes)
