@@ -11,7 +11,7 @@ extension Governance {
         guard let process = cluster[index].process, let topology = process.control.topology
         else { return }
         clock(
-            .membersChanged(topology.activeMembers.map(\.number), isPlanned: topology.isMoving),
+            .members(of: topology),
             at: index)
         clock(.ticked, at: index)
     }

@@ -51,7 +51,7 @@ final class ClockShell {
     /// To be called before anybody serves by the topology: who has just joined may move the common
     /// clock, and nobody coordinates until it is known.
     func prepare(for topology: Topology) {
-        apply(.membersChanged(topology.activeMembers.map(\.number), isPlanned: topology.isMoving))
+        apply(.members(of: topology))
     }
 
     /// - Parameter link: what answers leave on; 0 or nil: this node's own to the member.
