@@ -30,7 +30,7 @@ let groups: [String: [String]] = [
     "Cluster": ["Consensus", "ControlPlane", "Membership", "Placement"],
     "Data": [
         "AccessControl", "AntiEntropy", "Backups", "Commands", "Engine", "Jobs", "Replication",
-        "Sessions",
+        "Following", "Sessions",
     ],
     "Node": [
         "Admin", "BackupStore", "Platform", "Scripting", "Server", "Settings", "Storage", "TLS",
@@ -229,6 +229,9 @@ let package = Package(
         library("Membership", ["Essentials", "Hashing", "Injection", "Placement"]),
         library("Replication"),
         library("AccessControl", ["Commands", "Essentials", "Membership", "RESP"]),
+        library(
+            "Following",
+            ["Commands", "Essentials", "HashSlots", "Hashing", "Objects", "RDB", "RESP"]),
         // Layer 3: pure.
         library(
             "ControlPlane",
@@ -316,7 +319,7 @@ let package = Package(
             "martlet-dump",
             [
                 "AccessControl", "CZlib", "Commands", "Essentials", "Hashing", "MartletBuild",
-                "MartletClient",
+                "MartletClient", "Following", "HashSlots", "TLS",
                 "Objects", "Platform", "RDB", "RESP",
             ]),
         program(
@@ -336,6 +339,7 @@ let package = Package(
         tests("PlacementTests", ["Essentials", "HashSlots", "Placement"]),
         support("RDBSamples", ["Essentials", "Objects", "RDB"]),
         tests("RDBTests", ["Objects", "RDB", "RDBSamples"]),
+        tests("FollowingTests", ["Commands", "Essentials", "Following", "Objects", "RDB"]),
         tests("RESPTests", ["Essentials", "RESP"]),
         tests("PeerProtocolTests", ["Essentials", "PeerProtocol"]),
         tests("ObjectsTests", ["Causality", "Essentials", "Hashing", "Objects"]),
@@ -416,7 +420,7 @@ let package = Package(
             [
                 "Causality", "Commands", "Consensus", "ControlPlane", "Engine", "Essentials",
                 "Hashing", "Membership", "Objects", "PeerProtocol", "Placement", "RDB",
-                "RDBSamples", "RESP", "Records",
+                "Following", "RDBSamples", "RESP", "Records",
             ]),
         tests("RepositoryTests", []),
     ]

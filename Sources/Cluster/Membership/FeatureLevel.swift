@@ -42,6 +42,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let sizeBounds = fourth
     /// Backups of one instant, in chunks, and restores into a running cluster.
     public static let consistentBackups = fourth
+    /// The follower in the topology, and its checkpoints.
+    public static let following = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -92,6 +94,7 @@ extension TopologyChange {
         case .setKeyspace(_, _, _, .some, _): .orderedMode
         case .setDatabase: .linearizableMode
         case .setBound: .sizeBounds
+        case .startFollowing, .stopFollowing: .following
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial

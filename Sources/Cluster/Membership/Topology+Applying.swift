@@ -26,6 +26,7 @@ extension Topology {
             let index = try indexOfMember(id)
             next.members[index].description.addresses = addresses
             try checkDescription(next.members[index].description)
+        case .flush where isFollowing: throw .following(Self.followingRefusal)
         case .flush(let stamp): next.flushStamp = max(flushStamp, stamp)
         case .leave(let id):
             let index = try indexOfMember(id)
@@ -55,6 +56,8 @@ extension Topology {
         case .setKeyspace, .unsetKeyspace: try next.take(keyspaces(after: change))
         case .setDatabase(let database, let isOn): next.set(database, isLinearizable: isOn)
         case .setBound(let update): try next.apply(update)
+        case .startFollowing(let id): try next.startFollowing(id)
+        case .stopFollowing(let id): try next.stopFollowing(id)
         }
         try next.reviewBounds()
         try next.noteModes(since: self)
@@ -134,7 +137,8 @@ extension Topology {
             same.split(into: partitioning, since: epoch)
             return noteFences(since: same)
         }
-        guard flushStamp == earlier.flushStamp else {
+        // A node that does not know of a follower would let its keys expire.
+        guard flushStamp == earlier.flushStamp, earlier.isFollowing || !isFollowing else {
             return fences = Array(repeating: epoch, count: partitioning.count)
         }
         // Releases that move nothing go by the order as well.

@@ -51,6 +51,8 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var linearizable = Linearizable()
     /// Nil until the cluster has had a size bound, since a step cannot remove a section.
     public internal(set) var usedBounds: [SizeBound]?
+    /// Nil until the cluster has followed a Redis, and empty afterwards: see `follower`.
+    var usedFollower: [UInt8]?
 
     /// The topology of a new cluster of one.
     ///

@@ -23,6 +23,8 @@ internal import MartletPlacement
 //     16 delete users    count (varint), names (varint size and bytes each)
 //     17 set database    its number (1), whether it is linearizable (1)
 //     18 set bound       update (see SizeBound.swift)
+//     19 start following the follower's ID (varint size and bytes)
+//     20 stop following  the same
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -46,6 +48,8 @@ extension TopologyChange {
         case deleteUsers = 16
         case setDatabase = 17
         case setBound = 18
+        case startFollowing = 19
+        case stopFollowing = 20
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -98,6 +102,12 @@ extension TopologyChange {
         case .setBound(let update):
             bytes.append(Kind.setBound.rawValue)
             update.encode(into: &bytes)
+        case .startFollowing(let id):
+            bytes.append(Kind.startFollowing.rawValue)
+            bytes.appendSized(id)
+        case .stopFollowing(let id):
+            bytes.append(Kind.stopFollowing.rawValue)
+            bytes.appendSized(id)
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -153,6 +163,10 @@ extension TopologyChange {
             guard let database = Database(try reader.readByte()) else { throw .invalid("database") }
             self = .setDatabase(database, isLinearizable: try reader.readByte() != 0)
         case .setBound: self = .setBound(try SizeBound.Update(from: &reader))
+        case .startFollowing:
+            self = .startFollowing(try reader.readSized(max: Topology.followerSizeMax))
+        case .stopFollowing:
+            self = .stopFollowing(try reader.readSized(max: Topology.followerSizeMax))
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

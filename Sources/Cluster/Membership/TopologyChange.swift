@@ -40,6 +40,9 @@ public enum TopologyChange: Hashable, Sendable {
     case setUser(UserUpdate)
     /// Names of no user are ignored.
     case deleteUsers([[UInt8]])
+    /// Makes the follower with this ID the only writer, and ends that: see `Topology.follower`.
+    case startFollowing([UInt8])
+    case stopFollowing([UInt8])
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
@@ -50,7 +53,8 @@ public enum TopologyChange: Hashable, Sendable {
         switch self {
         case .split, .replicate, .setKeyspace, .unsetKeyspace: true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
-            .finalize, .setUser, .deleteUsers, .setDatabase, .setBound:
+            .finalize, .setUser, .deleteUsers, .setDatabase, .setBound, .startFollowing,
+            .stopFollowing:
             false
         }
     }
@@ -61,7 +65,7 @@ public enum TopologyChange: Hashable, Sendable {
     }
 
     /// Whether the answer waits until the members have adopted the change.
-    var awaitsAdoption: Bool { if case .flush = self { true } else { changesUsers } }
+    var awaitsAdoption: Bool { if case .flush = self { true } else { changesAccess } }
 
     /// Whom this change gives up: they cannot be asked.
     public var forgotten: [UniqueID] {
@@ -82,7 +86,7 @@ extension Topology {
         case .setKeyspace(let prefix, _, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
-            .setBound:
+            .setBound, .startFollowing, .stopFollowing:
             false
         }
     }
@@ -119,13 +123,15 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
     case planAborted
     /// The cluster's feature level does not allow the change, or cannot be raised.
     case featureLevel(String)
+    /// The change conflicts with the cluster's follower.
+    case following(String)
 
     public var description: String {
         switch self {
         case .memberUnknown(let id): "no member has the id \(id)"
         case .memberInvalid(let defect), .keyspaceInvalid(let defect), .shapeInvalid(let defect):
             defect
-        case .featureLevel(let reason): reason
+        case .featureLevel(let reason), .following(let reason): reason
         case .usersInvalid(let defect): defect
         case .clockWrong:
             "the clock of the node that was asked is not the members', or the flush has come late: "

@@ -9,6 +9,7 @@ internal import MartletEssentials
 //     2 users            see UserRecords.swift
 //     3 linearizable     see Linearizable.swift
 //     4 size bounds      see SizeBound.swift
+//     6 follower         its ID (varint size and bytes), empty if there is none
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -22,6 +23,7 @@ enum TopologySection: Hashable, Sendable {
     case users(UserRecords)
     case linearizable(Linearizable)
     case bounds([SizeBound])
+    case follower([UInt8])
 
     private var tag: UInt8 {
         switch self {
@@ -29,6 +31,7 @@ enum TopologySection: Hashable, Sendable {
         case .users: 2
         case .linearizable: 3
         case .bounds: 4
+        case .follower: 6
         }
     }
 
@@ -38,6 +41,7 @@ enum TopologySection: Hashable, Sendable {
         case .users(let users): users.encode(into: &bytes)
         case .linearizable(let keys): keys.encode(into: &bytes)
         case .bounds(let bounds): bounds.encode(into: &bytes)
+        case .follower(let id): bytes.appendSized(id)
         }
     }
 
@@ -52,6 +56,7 @@ enum TopologySection: Hashable, Sendable {
         case 2: self = .users(try UserRecords(from: &reader))
         case 3: self = .linearizable(try Linearizable(from: &reader))
         case 4: self = .bounds(try [SizeBound](from: &reader))
+        case 6: self = .follower(try reader.readSized(max: Topology.followerSizeMax))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -87,6 +92,7 @@ extension Topology {
         let bounds: [TopologySection] = usedBounds.map { [.bounds($0)] } ?? []
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
             + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds
+            + followerSections
     }
 
     mutating func set(_ sections: [TopologySection]) {
@@ -96,6 +102,7 @@ extension Topology {
             case .users(let records): users = records
             case .linearizable(let keys): linearizable = keys
             case .bounds(let bounds): usedBounds = bounds
+            case .follower(let id): usedFollower = id
             }
         }
     }

@@ -23,6 +23,8 @@ public struct EvaluationInput: Sendable {
     private var typed: Typed?
     private var randomSeed: UInt64 = 0
     public var nowMs: UInt64
+    /// False while the cluster follows a Redis.
+    private var expires = true
     let valueSizeMax: Int
     public var replySizeMax = RequestLimits.replySizeMaxFloor
     /// Whether the feature level allows a stream consumer's active time.
@@ -39,19 +41,23 @@ public struct EvaluationInput: Sendable {
     /// - Parameter randomSeed: should differ from one command to the next.
     public init(
         _ object: borrowing Object, nowMs: UInt64, valueSizeMax: Int, collectionSizeMax: Int,
-        randomSeed: UInt64
+        randomSeed: UInt64, expires: Bool = true
     ) {
+        self.expires = expires
         self.collectionSizeMax = collectionSizeMax
         if object.needsCollections {
             current = nil
-            typed = Typed(copy object, nowMs: nowMs)
+            typed = Typed(copy object, nowMs: expires ? nowMs : 0)
         } else {
-            current = object.visible(nowMs: nowMs)
+            current = object.visible(nowMs: expires ? nowMs : 0)
         }
         self.nowMs = nowMs
         self.valueSizeMax = valueSizeMax
         self.randomSeed = randomSeed
     }
+
+    /// What expires at this time or earlier is gone.
+    public var ttlClockMs: UInt64 { expires ? nowMs : 0 }
 
     /// Whether the key has a value of any type.
     public var exists: Bool { current != nil || typed?.view != nil }
@@ -192,7 +198,7 @@ public struct EvaluationInput: Sendable {
         let object = typed?.object ?? Object()
         var sizeMax = sizeMax
         if case .replace = mutation { sizeMax = min(sizeMax, Object.payloadSizeMax) }
-        if object.wouldExceed(sizeMax, after: mutation, nowMs: nowMs) {
+        if object.wouldExceed(sizeMax, after: mutation, nowMs: ttlClockMs) {
             throw .collectionTooLarge(sizeMax: sizeMax)
         }
         if case .edit(let edits) = mutation, edits.isRemoval { return }

@@ -125,6 +125,16 @@ public enum FileSystem {
         try synchronize(parent(of: path) ?? ".")
     }
 
+    /// Replaces a file so that readers see all of it or its predecessor. It is not durable.
+    public static func publish(_ bytes: [UInt8], at path: String) throws(PlatformError) {
+        let temporary = path + ".new"
+        let file = try OpenFile(temporary, O_WRONLY | O_CREAT | O_TRUNC)
+        try write(bytes, to: file.descriptor, named: temporary)
+        guard unsafe rename(temporary, path) == 0 else {
+            throw .last(operation: "renaming", subject: temporary)
+        }
+    }
+
     private static func write(_ bytes: [UInt8], to path: String) throws(PlatformError) {
         let file = try OpenFile(path, O_WRONLY | O_CREAT | O_TRUNC)
         try write(bytes, to: file.descriptor, named: path)

@@ -67,6 +67,9 @@ public final class SequentialFile {
         }
     }
 
+    /// Takes an advisory lock, which lasts as long as this object. False if another one has it.
+    public func tryLock() -> Bool { flock(descriptor, LOCK_EX | LOCK_NB) == 0 }
+
     public func truncate(to size: Int) throws(PlatformError) {
         guard ftruncate(descriptor, size) == 0 else {
             throw .last(operation: "cutting", subject: path)

@@ -3,12 +3,12 @@ internal import MartletEssentials
 internal import Synchronization
 
 /// A thread of the operating system that runs one closure. It goes on when nobody refers to it.
-final class SystemThread: Sendable {
+public final class SystemThread: Sendable {
     private let handle: pthread_t
     private let isJoined = Atomic(false)
 
     /// Starts a thread; the system keeps at most 15 bytes of its name.
-    init(name: String, _ body: @escaping @Sendable () -> Void) {
+    public init(name: String, _ body: @escaping @Sendable () -> Void) {
         let box = unsafe Unmanaged.passRetained(Body(name: name, run: body)).toOpaque()
         var created = pthread_t()
         let status = unsafe pthread_create(

@@ -68,7 +68,7 @@ struct CollectionParts {
                     progress.printIfDue(
                         ", and part \(index + 1) of \(value.outline.partCount) of a collection")
                 }
-                try await finishStream(with: client)
+                try await send(closingCommands, with: client)
                 try await verify(with: client)
                 guard let deadlineMs else { return }
                 try await send([words("PEXPIREAT", Self.text(deadlineMs))], with: client)
@@ -78,6 +78,16 @@ struct CollectionParts {
         }
         guard dropsEntries else { return }
         progress.omissions.note("entries that repeat an ID in a large stream", name: key)
+    }
+
+    /// The same commands, for a caller that runs each of them exactly once.
+    func forEachCommand(_ body: (Words) async throws -> Void) async throws {
+        try await body(replacement)
+        try await value.forEachPart { part, _ in
+            for words in commands(adding: part) { try await body(words) }
+        }
+        for words in closingCommands { try await body(words) }
+        if let deadlineMs { try await body(words("PEXPIREAT", Self.text(deadlineMs))) }
     }
 
     /// Only small commands are pipelined.
@@ -183,21 +193,21 @@ struct CollectionParts {
         return commands
     }
 
-    private func finishStream(with client: Martlet) async throws {
-        guard case .stream(let stream) = last else { return }
+    /// A stream's metadata and pending entries.
+    private var closingCommands: [Words] {
+        guard case .stream(let stream) = last else { return [] }
         let metadata = stream.metadata
         let setID = words(
             "XSETID", "\(metadata.lastID)", "ENTRIESADDED", "\(metadata.entriesAdded)",
             "MAXDELETEDID", "\(min(metadata.maxDeletedID, metadata.lastID))")
-        try await send([setID], with: client)
-        for group in groups {
-            let claims = group.pending.lazy.filter { !deletedIDs.contains($0.id) }.map {
+        let claims = groups.flatMap { group in
+            group.pending.filter { !deletedIDs.contains($0.id) }.map {
                 words(
                     "XCLAIM", group.state.name, $0.consumer, 0, "\($0.id)", "TIME",
                     Self.text($0.deliveredMs), "RETRYCOUNT", Self.text($0.deliveryCount), "FORCE",
                     "JUSTID")
             }
-            try await send(claims, with: client)
         }
+        return [setID] + claims
     }
 }

@@ -29,6 +29,7 @@ typealias Failure = CommandLineTool.Failure
         if arguments.contains("--version") {
             return CommandLineTool.write(Build.versionLine(of: "martlet-dump"))
         }
+        if let options = try FollowOptions(arguments) { exit(try await options.run()) }
         let options = try Options(arguments)
         var progress = Progress()
         switch options.action {
@@ -55,7 +56,7 @@ typealias Failure = CommandLineTool.Failure
         if progress.omissions.isPartial { exit(partialStatus) }
     }
 
-    private static func configuration(_ options: Options) throws -> Martlet.Configuration {
+    static func configuration(_ options: Options) throws -> Martlet.Configuration {
         var configuration = Martlet.Configuration(nodes: options.nodes)
         configuration.user = Secrets.clientUser(options.user)
         configuration.password = try Secrets.clientPassword()

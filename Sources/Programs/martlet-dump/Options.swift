@@ -12,6 +12,9 @@ struct Options {
                martlet-dump import [OPTION]... FILE
                martlet-dump list FILE
                martlet-dump import-users [OPTION]... FILE
+               martlet-dump follow --spool DIR [OPTION]... URL
+               martlet-dump verify --spool DIR [OPTION]... [URL]
+               martlet-dump cutover --spool DIR [OPTION]... [URL]
 
         'export' writes the keys of a running cluster to FILE, each with its siblings, causal
         context and expiry. It is not a snapshot: each key is saved as it was when it was read.
@@ -59,6 +62,8 @@ struct Options {
 
         A password is taken from MARTLET_PASSWORD or MARTLET_PASSWORD_FILE. For a copy of a whole
         cluster 'martletctl backup' is faster, and keeps all contexts.
+
+        \(FollowOptions.help)
 
         Exit status: 0 success, 1 failure, 2 usage error, 3 finished but something was skipped.
 

@@ -1,5 +1,6 @@
 internal import MartletClient
 internal import MartletCommands
+internal import MartletFollowing
 internal import MartletHashing
 internal import MartletObjects
 internal import MartletPlatform
@@ -287,7 +288,7 @@ struct RedisImport {
             }
             command.arguments = command.arguments[..<3] + (replaces ? ["REPLACE".storedBytes] : [])
         }
-        if name == "xadd" || name == "xtrim" { command.removeLimitOfExactTrim() }
+        command.removeLimitOfExactTrim()
         let flags = CommandUse(in: ArgumentList(command.arguments))?.spec.flags ?? []
         // Redis logs a PFCOUNT that has updated its cache.
         guard !flags.contains(.readonly) else { return }
@@ -309,23 +310,5 @@ struct RedisImport {
         let isOverwrite =
             name == "del" || name == "unlink" || name == "set" && command.arguments.count == 3
         try await send(write, to: database, isOverwrite: isOverwrite, &progress)
-    }
-}
-
-extension AOFCommand {
-    /// Redis logs an approximate trim as an exact one, but keeps its `LIMIT`. It ignores that
-    /// when it loads the log, and rejects it from a client.
-    fileprivate mutating func removeLimitOfExactTrim() {
-        var index = 2
-        while let option = keyword(at: index), index + 1 < arguments.count {
-            switch option {
-            case "nomkstream": index += 1
-            case "maxlen", "minid":
-                guard keyword(at: index + 1) != "~" else { return }
-                index += keyword(at: index + 1) == "=" ? 3 : 2
-            case "limit": arguments.removeSubrange(index...index + 1)
-            default: return
-            }
-        }
     }
 }

@@ -46,12 +46,4 @@ extension AOFCommand {
         guard name == "swapdb", integer(at: 1) != integer(at: 2) else { return [] }
         return [1, 2].compactMap { integer(at: $0).flatMap { UInt64(exactly: $0) } }
     }
-
-    /// The database to which a `MOVE` or a `COPY` writes, if it names one.
-    var destinationDatabase: UInt64? {
-        guard name == "move" || name == "copy" else { return nil }
-        let option = arguments.indices.dropFirst(3).first { keyword(at: $0) == "db" }
-        let index = name == "move" ? 2 : option.map { $0 + 1 }
-        return index.flatMap(integer(at:)).flatMap { UInt64(exactly: $0) }
-    }
 }

@@ -7,6 +7,10 @@ public struct AOFCommand: Sendable, Equatable {
     public var arguments: [[UInt8]]
     public var isTooLarge = false
 
+    public init(database: UInt64, arguments: [[UInt8]], isTooLarge: Bool = false) {
+        (self.database, self.arguments, self.isTooLarge) = (database, arguments, isTooLarge)
+    }
+
     /// In lower case.
     public var name: String { keyword(at: 0) ?? "" }
 

@@ -19,14 +19,17 @@ public struct RDBReader: Sendable {
         case unsupported(kind: String, name: [UInt8])
     }
 
-    /// A function library is only read for the name in its first line.
-    private static let librarySizeMax = 1 << 20
+    /// More than a cluster stores.
+    private static let librarySizeMax = 16 << 20
     /// Names are read even if values are not; Martlet's keys are far shorter.
     private static let nameSizeMax = 1 << 20
 
     public let version: RDBVersion
     /// Whether the file says that it is the start of an AOF; known once an item has been read.
     public private(set) var isAOFBase = false
+    /// The code of the function library that `next` has just returned; nil for any other item, and
+    /// if it is too large or in the format of Redis 7.0's release candidates.
+    public private(set) var libraryCode: [UInt8]?
     private let valueSizeMax: Int
     private var database: UInt64 = 0
     private var isFinished = false
@@ -49,6 +52,7 @@ public struct RDBReader: Sendable {
     public mutating func next(from input: inout RDBInput, sink: PartSink? = nil) throws -> Item? {
         var deadlineMs: UInt64?
         var hasMetadata = false
+        libraryCode = nil
         while !isFinished {
             let byte = try input.readByte()
             switch Opcode(rawValue: byte) {
@@ -77,8 +81,9 @@ public struct RDBReader: Sendable {
                 return .unsupported(
                     kind: "module data", name: Array(try input.skipModuleValue().utf8))
             case .function:
-                let code = try input.readString(sizeMax: Self.librarySizeMax) ?? []
-                return .unsupported(kind: "function library", name: Self.libraryName(in: code))
+                libraryCode = try input.readString(sizeMax: Self.librarySizeMax)
+                return .unsupported(
+                    kind: "function library", name: Self.libraryName(in: libraryCode ?? []))
             case .functionOfCandidates:
                 // The name, the engine, an optional description and the code.
                 let name = try input.readString(sizeMax: Self.nameSizeMax) ?? []

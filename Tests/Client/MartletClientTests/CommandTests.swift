@@ -39,7 +39,8 @@ import Testing
                 spec.deprecation != nil || spec.name.hasSuffix("|help")
                 || ["dcall", "ringwatch", "consistency", "wait", "waitaof"].contains(spec.name)
                 // Records are for martlet-dump, and mean nothing to a program.
-                || ["dexport", "dimport"].contains(spec.name)
+                || ["dexport", "dimport", "dapply"].contains(spec.name)
+                || spec.name.hasPrefix("dfollow|")
                 // Redis' own debugging aids, and what its MIGRATE sends in cluster mode.
                 || ["pfdebug", "pfselftest", "restore-asking"].contains(spec.name)
             let name = Self.equivalents[spec.name] ?? spec.name

@@ -51,7 +51,8 @@ def parse(arguments):
     parser.add_argument(
         "--hint-nodes", type=int, metavar="COUNT", help="hints: nodes, 3 or more (3)")
     parser.add_argument(
-        "--keys", type=int, metavar="COUNT", help="moves: keys (5000000; with --quick 50000)")
+        "--keys", type=int, metavar="COUNT",
+        help="moves: keys (5000000; with --quick 50000); follow: keys (500000; 50000)")
     parser.add_argument(
         "--rows", type=lambda text: text.split(","), default=datatypes.ROWS, metavar="NAME,...",
         help=f"types: only these ({', '.join(datatypes.ROWS)})")

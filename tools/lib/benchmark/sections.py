@@ -7,6 +7,7 @@ from typing import Callable
 
 from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
+from . import follow
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -271,6 +272,7 @@ SECTIONS = {
     "jobs": Section("keys usage against redis-cli --memkeys, and its cost", jobs.measure),
     "cache": Section("a bounded keyspace beside Redis' allkeys-lru", cache.measure),
     "backup": Section("the rate, pause and size of backups", backup.measure),
+    "follow": Section("martlet-dump follow: rate, memory and the pause at cut-over", follow.measure),
     "memory": Section("memory with a million values, and the time to start", memory),
     "ycsb": Section("YCSB A, B, C, D and F on three nodes", ycsb),
     "types": Section(

@@ -27,7 +27,7 @@ def build(repository):
     """Builds in release mode, and returns where the programs are."""
     print("building", file=sys.stderr, flush=True)
     command = ["swift", "build", "-c", "release", "--package-path", str(repository)]
-    for product in ("martlet", "martlet-bench", "martletctl"):
+    for product in ("martlet", "martlet-bench", "martletctl", "martlet-dump"):
         run(command + ["--product", product])
     shown = subprocess.run(
         command + ["--show-bin-path"], check=True, capture_output=True, text=True)

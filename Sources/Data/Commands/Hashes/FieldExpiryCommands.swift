@@ -116,7 +116,7 @@ enum FieldExpiryCommands {
                         return .integer(0)
                     }
                     hash.expire(field, atMs: timeMs)
-                    return .integer(timeMs > input.nowMs ? 1 : 2)
+                    return .integer(timeMs > input.ttlClockMs ? 1 : 2)
                 }
                 return Outcome(.array(replies), hash.mutation)
             }
@@ -201,7 +201,7 @@ enum FieldExpiryCommands {
                     return Outcome(.integer(0))
                 }
             }
-            guard timeMs ?? .max > input.nowMs else {
+            guard timeMs ?? .max > input.ttlClockMs else {
                 for field in fields { _ = hash.remove(field.name) }
                 return Outcome(.integer(1), hash.mutation)
             }

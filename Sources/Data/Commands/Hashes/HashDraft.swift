@@ -17,7 +17,7 @@ struct HashDraft {
 
     init(_ input: EvaluationInput) throws(CommandFailure) {
         hash = try input.hash() ?? .empty
-        nowMs = input.nowMs
+        nowMs = input.ttlClockMs
     }
 
     /// Nil if nothing has changed.

@@ -100,7 +100,9 @@ enum ExpiryCommands {
         guard input.exists, condition.allows(whenMs, replacing: input.expiryMs) else {
             return Outcome(.integer(0))
         }
-        guard whenMs > Int64(clamping: input.nowMs) else { return Outcome(.integer(1), .delete) }
+        guard whenMs > Int64(clamping: input.ttlClockMs) else {
+            return Outcome(.integer(1), .delete)
+        }
         return Outcome(.integer(1), .setDeadline(.set(UInt64(whenMs))))
     }
 

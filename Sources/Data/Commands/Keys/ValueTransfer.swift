@@ -133,7 +133,7 @@ enum ValueTransfer {
             }
             try input.checkCopy()
             let expected = try Value(payload: payload, sizeMax: Object.payloadSizeMax)
-            guard input.contents?.value == expected.live(nowMs: input.nowMs),
+            guard input.contents?.value == expected.live(nowMs: input.ttlClockMs),
                 input.expiryMs == expiryMs
             else { return Outcome(.integer(0)) }
             return Outcome(.integer(1), .delete)
@@ -180,8 +180,8 @@ extension EvaluationInput {
 
     /// The write that replaces the key by `value`, of which nothing may be left by now.
     func replacement(by value: Value, expiryMs: UInt64?) -> Mutation? {
-        let value = value.live(nowMs: nowMs)
-        guard !value.isEmptyCollection, expiryMs ?? .max > nowMs else {
+        let value = value.live(nowMs: ttlClockMs)
+        guard !value.isEmptyCollection, expiryMs ?? .max > ttlClockMs else {
             return exists ? .delete : nil
         }
         guard case .string(let bytes) = value else { return .replace(value, deadlineMs: expiryMs) }

@@ -206,7 +206,7 @@ enum StringCommands {
         case .always, .ifAbsent, .ifPresent: break
         }
         // A value that has already expired would never be visible.
-        if case .set(let expiryMs) = change, expiryMs <= input.nowMs {
+        if case .set(let expiryMs) = change, expiryMs <= input.ttlClockMs {
             return Outcome(old ?? .ok, options.isBlind || input.exists ? .delete : nil)
         }
         return Outcome(old ?? .ok, .assign(value, deadline: change))
@@ -240,7 +240,7 @@ enum StringCommands {
             case .expire(let expiry):
                 let expiryMs = try expiry.positiveTimeMs(nowMs: input.nowMs, command: "getex")
                 return Outcome(
-                    value, expiryMs <= input.nowMs ? .delete : .setDeadline(.set(expiryMs)))
+                    value, expiryMs <= input.ttlClockMs ? .delete : .setDeadline(.set(expiryMs)))
             }
         }
     }

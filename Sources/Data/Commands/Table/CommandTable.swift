@@ -26,6 +26,7 @@ public enum CommandTable {
         ScriptSpecs.all,
         AccessSpecs.all,
         DynamoCommands.all,
+        FollowingSpecs.all,
         JobSpecs.all,
     ]
 

@@ -55,6 +55,8 @@ public struct Request: Sendable {
     var usesReserve = false
     /// Whether the key's last write has seen the same time as this command.
     var hasOwnClock = false
+    /// Whether it runs on a transaction's private copy of the key.
+    var isInBranch = false
     /// Whether a replica has refused its lock for that of a round with another arbiter.
     var wasRefused = false
     /// Whether an arbiter has failed to show its copy: see `RoundLocks.reliesOnArbiter`.

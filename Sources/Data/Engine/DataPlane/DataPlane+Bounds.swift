@@ -51,7 +51,7 @@ extension DataPlane {
         // Most of the shard's room is for clients.
         let countMax = min(Self.evictionsMax, coordination.limits.count / 4 + 1)
         while eviction.inFlightCount < countMax, !coordination.isLeaving,
-            let (number, victim) = eviction.takeVictim(&context)
+            !context.routing.isFollowing, let (number, victim) = eviction.takeVictim(&context)
         {
             let replicas = context.routing.replicas(of: victim.key)
             guard replicas.isServedHere else {

@@ -54,6 +54,7 @@ extension ReplicaStore {
         _ mutation: Mutation, in staged: inout StagedObject, nowMs: UInt64, mayRetire: Bool,
         _ context: inout ShardContext
     ) {
+        let nowMs = context.ttlClockMs(at: nowMs)
         let last = staged.entry.object.latestDot(of: context.settings.node)
         let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
         (staged.lastDot, staged.writtenMs, staged.record) = (dot, nowMs, nil)

@@ -152,7 +152,7 @@ struct ReplicaStore: Sendable {
             if mayRetire, case let key = cache[handle].key {
                 retirement.apply(to: &cache[handle].object, of: key, context)
             }
-            cache[handle].object.write(plain, dot: dot, stamp: stamp, nowMs: context.now.wallMs)
+            cache[handle].object.write(plain, dot: dot, stamp: stamp, nowMs: context.ttlClockMs)
         case .dynamo(let value, let seen):
             dot = nextDot(handle: handle, seen: seen.context, &context)
             var covered = seen
@@ -254,7 +254,7 @@ struct ReplicaStore: Sendable {
         if injected(.countsMissMerges), given != nil { after = before }
         if after != before {
             // The first change after an expiry counts it.
-            if case .until(let deadlineMs) = before, deadlineMs <= context.now.wallMs {
+            if case .until(let deadlineMs) = before, deadlineMs <= context.ttlClockMs {
                 context.counters.expirations += 1
             }
             if context.feed.isOn { setExpiryTimer(of: handle, &context) }

@@ -104,7 +104,7 @@ struct ShardContext: Sendable {
     }
 
     /// The current time for expiry; 0 while the common time is unknown.
-    var expiredMs: UInt64 { clock.isSound ? now.wallMs : 0 }
+    var expiredMs: UInt64 { clock.isSound ? ttlClockMs : 0 }
 
     // MARK: Peers
 

@@ -15,7 +15,8 @@ enum AuditedCommands {
     /// Indexed by `CommandID`: every other administrative command, and the flushes.
     private static let isAudited: [Bool] = CommandID.allCases.map { id in
         let spec = CommandTable.spec(id)
-        return spec.writesEveryKey || spec.flags.contains(.admin) && !exempt.contains(id)
+        return spec.writesEveryKey && id != .dynamoApply
+            || spec.flags.contains(.admin) && !exempt.contains(id)
     }
 
     static func includes(_ command: CommandID, _ arguments: [[UInt8]]) -> Bool {

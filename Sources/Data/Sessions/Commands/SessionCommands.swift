@@ -19,6 +19,7 @@ enum SessionCommands {
         add(AuthenticationCommands.self)
         add(ClientCommands.self)
         add(ConnectionCommands.self)
+        add(FollowingCommands.self)
         add(FunctionCommands.self)
         add(JobCommands.self)
         add(PubSubCommands.self)

@@ -204,6 +204,9 @@ public final class ClientSession {
         {
             return reject(command, refusal)
         }
+        if desk.isFollowing, let command, isRefusedWhileFollowing {
+            return reject(command, FollowingSpecs.readOnly)
+        }
         if desk.isDraining, drainRefuses(command) { return refuseForDrain() }
         if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
             return

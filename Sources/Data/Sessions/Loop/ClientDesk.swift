@@ -46,6 +46,8 @@ public final class ClientDesk {
     public private(set) var rules: ConsistencyRules
     /// Whether those depend on the key.
     private(set) var hasKeyspaces = false
+    /// See `Topology.follower`.
+    private(set) var isFollowing = false
     /// Whether the cluster is known to have the feature level of collections.
     private(set) var hasCollections = false
     /// Of the topology, which is too large to fetch for each command.
@@ -120,6 +122,7 @@ public final class ClientDesk {
         let topology = host.topology
         (featureLevel, partitioning) = (topology.featureLevel, topology.partitioning)
         hasCollections = featureLevel >= .collections
+        isFollowing = topology.isFollowing
         isDeparting =
             topology.member(host.number)?.isLeaving == true
             && !topology.placement.members.contains(host.number)

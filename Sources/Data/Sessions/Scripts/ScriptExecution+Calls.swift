@@ -61,6 +61,7 @@ extension ScriptExecution {
         if isReadOnly, spec.flags.contains(.write) || spec.id.publishes {
             return .error("ERR Write commands are not allowed from read-only scripts.")
         }
+        if desk.isFollowing, spec.flags.contains(.write) { return FollowingSpecs.readOnly }
         if session.mode != .normal, !spec.flags.isDisjoint(with: [.write, .readonly]) {
             return .error("ERR Replica can't interact with the keyspace")
         }

@@ -28,6 +28,10 @@ extension Driver {
 
     func commit() {
         guard written.isEmpty || passBarrier(orLater: commit) else { return }
+        // Such as a blocking move that began before the cluster followed.
+        if desk.isFollowing, !written.isEmpty, !(group.first.body is CheckpointedBatch) {
+            return group.members.count == 1 ? end(FollowingSpecs.readOnly) : dissolve()
+        }
         desk.statistics.transactionGroups += 1
         desk.statistics.transactions += UInt64(group.members.count)
         guard desk.isSoleShard, !id.isLinearizable, group.keys.count <= Self.batchKeysMax,

@@ -106,7 +106,8 @@ final class Driver {
     var mustBeAtomic: Bool { id.isLinearizable || hasStrictKey }
 
     var hasStrictKey: Bool {
-        desk.hasKeyspaces && group.keys.keys.contains { desk.planner.isStrict($0.bytes) }
+        desk.isFollowing || group.first.body is CheckpointedBatch
+            || desk.hasKeyspaces && group.keys.keys.contains { desk.planner.isStrict($0.bytes) }
     }
 
     func secondPassed() {

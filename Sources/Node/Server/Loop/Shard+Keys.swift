@@ -45,7 +45,7 @@ extension Shard {
     ) -> ScanAnswer {
         do throws(StorageError) {
             return try scan.readPage(
-                services.storage, flushed: flushed, nowMs: services.clock.nowMs()
+                services.storage, flushed: flushed, nowMs: services.ttlClockMs
             ) { error in
                 services.noteDamage("a scan skipped corrupt data", error)
             }

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletLogging
+internal import MartletMembership
 internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSessions
@@ -8,6 +9,8 @@ internal import MartletSettings
 
 extension NodeServices: ClientServices {
     var clusterTimeUs: UInt64 { clock.nowUs() }
+    /// The time that TTLs are compared with: see `Topology.follower`.
+    var ttlClockMs: UInt64 { reachability.current.topology.isFollowing ? 0 : clock.nowMs() }
 
     var sessionState: SharedSessionState { access.sessionState }
     var clientTotals: any ClientTotals { clients }

@@ -26,6 +26,7 @@ extension InfoReport {
             ("epoch", "\(topology.epoch)"),
             ("feature_level", "\(topology.featureLevel)"),
             ("feature_level_supported", "\(FeatureLevel.highest)"),
+            ("follower", String(decoding: topology.follower ?? [], as: UTF8.self)),
             ("members", "\(topology.members.count)"),
             ("members_connected", "\(total.peersConnected)"),
             ("partitions", "\(topology.partitioning.count)"),

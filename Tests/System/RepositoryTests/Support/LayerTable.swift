@@ -6,6 +6,7 @@ struct LayerTable {
         "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records", "RDB",
         "ScriptInterface",
         "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
+        "Following",
         "ControlPlane", "Engine", "Jobs", "Sessions",
     ]
     /// The wrappers of C libraries. Only the shell imports them.

@@ -56,15 +56,15 @@ enum Evaluator {
         switch request.operation.engineOperation {
         case .dynamoGet:
             let object = shown?.object ?? cached.object
-            if object.showsCollection(nowMs: context.now.wallMs) {
+            if object.showsCollection(nowMs: context.ttlClockMs) {
                 return .reply(.error(CommandFailure.wrongType.text), isFound: true)
             }
             let token = request.key.token(for: object.sighting)
-            let values = object.siblings(nowMs: context.now.wallMs).map { Reply.bulk($0) }
+            let values = object.siblings(nowMs: context.ttlClockMs).map { Reply.bulk($0) }
             evaluation = .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
         case .dynamoExport:
             let object = shown?.object ?? cached.object
-            let isLive = object.isLive(nowMs: context.now.wallMs)
+            let isLive = object.isLive(nowMs: context.ttlClockMs)
             if isLive, case let sizeMax = context.settings.replySizeMax, object.isPaged,
                 object.cellsSize > sizeMax
             {
@@ -106,7 +106,7 @@ enum Evaluator {
                 ? nil
                 : context.precomputed.outcome(
                     of: request.operation, on: shown?.object ?? cached.object, cached.key,
-                    nowMs: input.nowMs)
+                    nowMs: input.ttlClockMs)
             let outcome = precomputed ?? request.operation.evaluate(input)
             guard let mutation = outcome.mutation,
                 !outcome.isRedundant || mayMissWrites(request, &context)
@@ -119,6 +119,11 @@ enum Evaluator {
                 return .reply(refusal)
             }
             evaluation = .write(outcome.reply, .plain(mutation))
+        }
+        if context.routing.isFollowing, case .write = evaluation, !request.isInBranch,
+            request.key.database != .system
+        {
+            return .reply(FollowingSpecs.readOnly)
         }
         if context.isSpaceLow || !context.fullPeers.isEmpty,
             case .write(_, let mutation) = evaluation,
@@ -158,7 +163,7 @@ enum Evaluator {
         .integer(
             WatchVersion.of(
                 shown?.object ?? cached.object, flushStamp: context.routing.flushStamp.rawValue,
-                nowMs: context.now.wallMs,
+                nowMs: context.ttlClockMs,
                 tagsAbsent: context.routing.featureLevel >= .collections,
                 isByValue: context.routing.featureLevel >= .intents))
     }
@@ -194,7 +199,7 @@ enum Evaluator {
         _ value: [UInt8]?, _ token: [UInt8], _ cached: inout CacheEntry, _ request: Request,
         _ context: inout ShardContext
     ) -> Evaluation {
-        if cached.object.showsCollection(nowMs: context.now.wallMs) {
+        if cached.object.showsCollection(nowMs: context.ttlClockMs) {
             return .reply(.error(CommandFailure.wrongType.text))
         }
         var seen: Sighting

@@ -13,7 +13,7 @@ extension Evaluator {
         _ key: ObjectKey, _ object: Object, version: UInt64, _ context: inout ShardContext
     ) -> Evaluation {
         guard let bound = context.bounds.index(of: key), context.bounds.all[bound].bound.evicts,
-            object.isLive(nowMs: context.now.wallMs), object.lastingFingerprint == version
+            object.isLive(nowMs: context.ttlClockMs), object.lastingFingerprint == version
         else { return .reply(.integer(0)) }
         return .write(.integer(1), .plain(.delete))
     }
@@ -29,7 +29,7 @@ extension Evaluator {
         let isTooLarge = request.operation.payloadSize > context.bounds.all[bound].bound.sizeMax
         if context.bounds.all[bound].isFull || isTooLarge,
             case .write(_, let mutation) = evaluation,
-            adds(mutation, of: request.operation, to: object, nowMs: context.now.wallMs)
+            adds(mutation, of: request.operation, to: object, nowMs: context.ttlClockMs)
         {
             return .reply(TransactionStep.boundExceeded)
         }

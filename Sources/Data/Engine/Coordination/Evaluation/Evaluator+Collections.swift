@@ -15,7 +15,8 @@ extension Evaluator {
         var input = EvaluationInput(
             object, nowMs: context.now.wallMs, valueSizeMax: context.settings.valueSizeMax,
             collectionSizeMax: context.collectionSizeMax,
-            randomSeed: context.now.monotonicNs ^ count << 40)
+            randomSeed: context.now.monotonicNs ^ count << 40,
+            expires: !context.routing.isFollowing)
         input.replySizeMax = context.settings.replySizeMax
         input.storesActiveTime = context.routing.featureLevel >= .recentCommands
         return input
@@ -32,7 +33,7 @@ extension Evaluator {
             return .reply(CoordinationError.unreadable)
         }
         if request.operation.kind == .read, context.usesPages, entry.spill != nil,
-            entry.object.expiredFieldCount(nowMs: context.now.wallMs)
+            entry.object.expiredFieldCount(nowMs: context.ttlClockMs)
                 > context.settings.inlineCellsMax
         {
             context.hashToSweep = request.key

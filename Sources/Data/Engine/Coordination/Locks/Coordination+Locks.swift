@@ -48,7 +48,8 @@ extension Coordination {
     private static func requireMajorityIfStrict(
         _ request: inout Request, _ context: inout ShardContext
     ) {
-        guard context.routing.keyspaces.isStrict(request.key.bytes), request.key.database != .system
+        guard context.routing.isStrict(request.key),
+            request.key.database != .system || context.routing.isFollowing
         else { return }
         let primaries = context.routing.replicas(of: request.key).primaries
         var quorums = request.consistency.quorums
@@ -126,7 +127,7 @@ extension Coordination {
         // A strict transaction cannot do without the locks of a majority.
         let needsStalled =
             !stalledPeers.isEmpty && request.locking == .claims
-            && context.routing.keyspaces.isStrict(request.key.bytes)
+            && context.routing.isStrict(request.key)
             && 2
                 * replicas.nodes[..<replicas.primaries].count {
                     $0 == context.routing.node

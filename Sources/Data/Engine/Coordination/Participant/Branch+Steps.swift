@@ -23,6 +23,8 @@ extension Branch {
         }
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
+        var request = request
+        request.isInBranch = true
         var (plain, needsReserve) = (request, false)
         plain.usesReserve = false
         plain.hasOwnClock = hasWrites
@@ -45,7 +47,7 @@ extension Branch {
             if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
             result = reply
         case .write(let reply, .plain(let mutation)):
-            let existed = staged.entry.object.isLive(nowMs: nowMs)
+            let existed = staged.entry.object.isLive(nowMs: context.ttlClockMs(at: nowMs))
             stage(mutation, &self, &context)
             charge(sent: request.operation.payloadSize, &context)
             if let refusal = refusalBySize(context) { return refusal }
@@ -53,7 +55,7 @@ extension Branch {
             if !context.feed.events.isEmpty, events.count < Self.eventsMax {
                 events += KeyEvent.all(
                     of: request.operation, partOf: command, mutation, existed: existed,
-                    exists: staged.entry.object.isLive(nowMs: nowMs))
+                    exists: staged.entry.object.isLive(nowMs: context.ttlClockMs(at: nowMs)))
             }
             result = reply
         case .write: fatalError("the operation may not run in a transaction")

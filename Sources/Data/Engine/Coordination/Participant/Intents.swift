@@ -239,7 +239,7 @@ struct Intents: Sendable {
         for intent in byKey.values[index]
         where !intent.lacksBase && (intent.isInDoubt || !isOrdered) {
             guard doubts[intent.id]?.blocksUntilNs == 0,
-                !context.routing.keyspaces.isStrict(key.bytes)
+                !context.routing.isStrict(key)
             else { return true }
             if doubts[intent.id]?.wasBypassed == false { context.counters.bypassedIntents += 1 }
             doubts[intent.id]?.wasBypassed = true

@@ -51,7 +51,7 @@ extension Participant {
         let places = locks.places.subtracting(context.routing.unreachedPlaces(of: replicas))
         let bounded = request.consistency.bounded(by: replicas.primaries)
         var needed = min(bounded.w, places.count(below: replicas.primaries))
-        if context.routing.keyspaces.isStrict(request.key.bytes) {
+        if context.routing.isStrict(request.key) {
             needed = max(needed, replicas.primaries / 2 + 1)
         }
         let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0

@@ -44,7 +44,7 @@ extension Participant {
             || !store.mayHaveChanged(
                 branch.key.position, batch: .max, sinceNs: branch.startedNs, context)
         let bounded = request.consistency.bounded(by: replicas.primaries)
-        let isStrict = context.routing.keyspaces.isStrict(branch.key.bytes)
+        let isStrict = context.routing.isStrict(branch.key)
         let needed = max(bounded.r, isStrict ? replicas.primaries / 2 + 1 : 0)
         var awaited = PlaceSet(first: replicas.primaries)
             .subtracting(context.routing.unreachedPlaces(of: replicas))

@@ -174,10 +174,10 @@ extension PartitionLogs {
     ) -> Coordination.Step {
         var last = pending
         // Another leader's clock may be slower.
-        var removal = staged.base.removalOfExpired(nowMs: context.now.wallMs)
+        var removal = staged.base.removalOfExpired(nowMs: context.ttlClockMs)
         if injected(.expiresWithoutLogging) { removal = nil }
         if let removal, !staged.base.isVacated {
-            stage(.plain(removal), in: &staged, nowMs: context.now.wallMs, &context)
+            stage(.plain(removal), in: &staged, nowMs: context.ttlClockMs, &context)
             guard let entry = log(staged, partition, &store, &context) else {
                 return .wait(.retry)
             }

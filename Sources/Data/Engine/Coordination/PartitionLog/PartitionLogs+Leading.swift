@@ -20,6 +20,7 @@ extension PartitionLogs {
     ) -> Dot {
         let known = max(counter, staged.entry.object.context.highestCounter(of: .log), 1)
         note(counter: max(known + 1, context.now.wallMs * 1000), &context)
+        let nowMs = context.ttlClockMs(at: nowMs)
         return staged.write(mutation, counter: counter, nowMs: nowMs, &context)
     }
 

@@ -69,7 +69,8 @@ extension PartitionLogs {
             branch.setClock(step.nowMs)
             // As at `begin`: another leader's clock may be slower.
             if !branch.hasWrites, !branch.staged.base.isVacated,
-                let removal = branch.staged.base.removalOfExpired(nowMs: branch.nowMs)
+                let removal = branch.staged.base.removalOfExpired(
+                    nowMs: context.ttlClockMs(at: branch.nowMs))
             {
                 stage(.plain(removal), in: &branch.staged, nowMs: branch.nowMs, &context)
             }

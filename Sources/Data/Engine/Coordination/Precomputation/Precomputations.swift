@@ -89,7 +89,7 @@ struct Precomputations: Sendable {
         context.now = now
         let write =
             operation.kind == .read ? nil : store.precomputation(on: staged, into: pages, &context)
-        enqueue(.command(operation), on: object, key, nowMs: nowMs, &context) { result in
+        enqueue(.command(operation), on: object, key, nowMs: input.ttlClockMs, &context) { result in
             let outcome = operation.evaluate(input)
             if let mutation = outcome.mutation, !object.isCorrupt { write?(mutation, &result) }
             if !object.isCorrupt { result.outcome = outcome }
@@ -114,7 +114,7 @@ struct Precomputations: Sendable {
             mayPrecompute(.record(record), on: own, key, sequence: 0, context),
             let pages = store.emptyPages(of: key, context)
         else { return false }
-        enqueue(.record(record), on: own, key, nowMs: context.now.wallMs, &context) { result in
+        enqueue(.record(record), on: own, key, nowMs: context.ttlClockMs, &context) { result in
             // A completed patch can have cells that its sender lacks.
             guard let delta = Delta(decoding: record, completedWith: own),
                 delta.head.fingerprint == delta.fingerprint

@@ -27,7 +27,7 @@ struct HintCache: Sendable {
         func merged(_ context: inout ShardContext) -> Object {
             var object = Object()
             for copy in copies { _ = object.merge(copy.object, nowMs: context.expiredMs) }
-            object.expire(nowMs: context.now.wallMs)
+            object.expire(nowMs: context.ttlClockMs)
             return object
         }
     }

@@ -15,6 +15,7 @@ struct Routing: Sendable {
     private(set) var featureLevel: FeatureLevel
     private(set) var keyspaces: Keyspaces
     private(set) var linearizable: Linearizable
+    private(set) var isFollowing: Bool
     /// Ascending.
     private(set) var members: [NodeNumber]
     /// See `Topology.departed`. Looked up and never iterated.
@@ -54,6 +55,7 @@ struct Routing: Sendable {
         flushStamp = Timestamp(rawValue: topology.flushStamp)
         featureLevel = topology.featureLevel
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
+        isFollowing = topology.isFollowing
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
@@ -202,6 +204,7 @@ struct Routing: Sendable {
         flushStamp = stamp
         featureLevel = topology.featureLevel
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
+        isFollowing = topology.isFollowing
         (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)

@@ -1,0 +1,86 @@
+internal import MartletEssentials
+internal import MartletHashing
+public import MartletObjects
+
+/// A key's type, expiry time and a digest of its contents that is independent of their encoding.
+///
+/// It leaves out what Redis does not replicate exactly: a stream's consumers, delivery times and
+/// counters, and a HyperLogLog's cached count.
+public struct KeySummary: Sendable {
+    /// Nil if the key does not exist.
+    public private(set) var type: String?
+    public var expiryMs: UInt64?
+    /// What expires up to this time may be gone on either side.
+    public let horizonMs: UInt64
+    private var digest: UInt64 = 0
+    /// Of a stream's last ID and groups.
+    private var metadata: UInt64 = 0
+
+    /// - Parameter type: for a key whose contents cannot be read.
+    public init(horizonMs: UInt64, type: String? = nil) {
+        (self.horizonMs, self.type) = (horizonMs, type)
+    }
+
+    /// Adds the value, or its next part: see `ValueOutline`.
+    public mutating func add(_ part: Value) {
+        switch part {
+        case .string(let bytes):
+            type = "string"
+            digest = HyperLogLog(bytes: bytes).map { ~xxh3($0.registers) } ?? xxh3(bytes)
+        case .list(let elements):
+            type = "list"
+            for element in elements { digest = Self.hash([element], digest) }
+        case .set(let members):
+            type = "set"
+            for member in members { digest &+= xxh3(member) }
+        case .sortedSet(let members):
+            type = "zset"
+            // Adding zero turns -0 into 0, as Redis' listpacks do.
+            for each in members { digest &+= Self.hash([each.member], (each.score + 0).bitPattern) }
+        case .hash(let fields):
+            for field in fields where field.deadlineMs ?? .max > horizonMs {
+                type = "hash"
+                digest &+= Self.hash([field.name, field.value], field.deadlineMs ?? 0)
+            }
+        case .stream(let stream):
+            type = "stream"
+            for entry in stream.entries {
+                digest = Self.hash(entry.fields, digest, entry.id.ms, entry.id.sequence)
+            }
+            metadata = Self.hash([], stream.metadata.lastID.ms, stream.metadata.lastID.sequence)
+            for group in stream.groups {
+                let (name, last) = (group.state.name, group.state.lastDeliveredID)
+                metadata &+= Self.hash([name], last.ms, last.sequence)
+                for entry in group.pending {
+                    metadata &+= Self.hash([name, entry.consumer], entry.id.ms, entry.id.sequence)
+                }
+            }
+        }
+    }
+
+    private static func hash(_ strings: [[UInt8]], _ numbers: UInt64...) -> UInt64 {
+        var bytes: [UInt8] = []
+        for number in numbers { bytes.appendLittleEndian(number) }
+        for string in strings { bytes.appendSized(string) }
+        return xxh3(bytes)
+    }
+
+    /// How the key in the cluster differs from this one of the source; nil if it does not.
+    ///
+    /// - Parameter toleranceMs: by how much the expiry times may differ.
+    public func difference(from copy: KeySummary, toleranceMs: UInt64) -> String? {
+        let isGone = { (key: KeySummary) in
+            key.type == nil || key.expiryMs ?? .max <= horizonMs + toleranceMs
+        }
+        if isGone(self), isGone(copy) { return nil }
+        guard let type else { return "only in the cluster" }
+        guard let other = copy.type else { return "only in the source" }
+        guard type == other else { return "a \(type) in the source, a \(other) in the cluster" }
+        guard digest == copy.digest else { return "the contents differ" }
+        guard metadata == copy.metadata else { return "the last ID or the consumer groups differ" }
+        let times = [expiryMs ?? .max, copy.expiryMs ?? .max].sorted()
+        guard times[1] - times[0] > toleranceMs else { return nil }
+        let texts = [expiryMs, copy.expiryMs].map { $0.map { "at \($0)" } ?? "never" }
+        return "expires \(texts[0]) in the source, \(texts[1]) in the cluster"
+    }
+}

@@ -1,0 +1,114 @@
+internal import MartletClient
+internal import MartletFollowing
+internal import MartletPlatform
+
+/// The applier has to continue from the cluster's checkpoint, or with a new snapshot.
+struct Superseded: Error {}
+
+/// Commits one shard's batches exactly once.
+struct Committer: Sendable {
+    private static let pauseMsMax = 2000
+    /// A node that was away learns of the follower within seconds. About 10 s with the pauses.
+    private static let notFollowerRetriesMax = 10
+    /// After so many failures a batch may be too large for the cluster's timeouts.
+    private static let wholeRetriesMax = 3
+
+    let target: Target
+    let feed: Feed
+
+    /// Repeats `work` for as long as the cluster fails for reasons that may pass.
+    func persist<Result>(_ work: () async throws -> Result) async throws -> Result {
+        var (pauseMs, refusals) = (20, 0)
+        defer { feed.update { $0.clusterProblem = nil } }
+        while true {
+            do {
+                return try await work()
+            } catch let error as ClientError where error.mayPass || error.isNotFollower {
+                refusals = error.isNotFollower ? refusals + 1 : 0
+                guard refusals <= Self.notFollowerRetriesMax else { throw Follower.abandoned }
+                feed.update { $0.clusterProblem = "\(error)" }
+            }
+            try await Task.sleep(for: .milliseconds(pauseMs))
+            pauseMs = min(2 * pauseMs, Self.pauseMsMax)
+        }
+    }
+
+    /// Returns the checkpoint after the batch. Waits wherever `verify` or `cutover` holds it.
+    func commit(_ batch: Batch, after start: Checkpoint, generation: Int) async throws -> Checkpoint
+    {
+        var (rest, checkpoint) = (batch, start)
+        while true {
+            let count = rest.countOfSteps(upTo: try feed.spool.heldOffset(of: feed.number) ?? .max)
+            guard count > 0 else {
+                try await Task.sleep(for: .milliseconds(2))
+                continue
+            }
+            checkpoint = try await send(Batch(rest.steps[..<count]), checkpoint, generation)
+            guard count < rest.steps.count else { return checkpoint }
+            rest = Batch(rest.steps[count...])
+        }
+    }
+
+    private enum Attempt {
+        case answered(hasRun: Bool, Checkpoint)
+        case divided(Batch, Batch)
+    }
+
+    private func send(_ batch: Batch, _ from: Checkpoint, _ generation: Int) async throws
+        -> Checkpoint
+    {
+        var next = Checkpoint()
+        (next.generation, next.position) = (generation, batch.position)
+        next.nonce = .random(in: 1 ... .max)
+        switch try await attempt(batch, from, next) {
+        case .divided(let first, let second):
+            return try await send(second, send(first, from, generation), generation)
+        case .answered(let hasRun, let current):
+            guard current == next else { throw Superseded() }
+            // An earlier attempt has committed, and recovery may still be storing its writes.
+            if !hasRun { _ = try await attempt(batch.barrier, next, next) }
+        }
+        if batch.position.phase == .stream {
+            feed.update { $0.commands += batch.commandCount }
+        }
+        try publish(next)
+        return next
+    }
+
+    private func attempt(_ batch: Batch, _ from: Checkpoint, _ to: Checkpoint) async throws
+        -> Attempt
+    {
+        var (failures, mayHaveRun) = (0, false)
+        let arguments = batch.arguments
+        return try await persist {
+            do {
+                let reply = try await target.apply(
+                    arguments, shard: feed.number, from: from, to: to)
+                return .answered(hasRun: reply.hasRun, reply.checkpoint)
+            } catch let error as ClientError where !error.isNotFollower {
+                try Task.checkCancellation()
+                (failures, mayHaveRun) = (failures + 1, mayHaveRun || error.outcome == .unknown)
+                let isRejected = !error.mayPass
+                if isRejected || failures > Self.wholeRetriesMax && !mayHaveRun,
+                    let (first, second) = batch.halves(anywhere: isRejected)
+                {
+                    return .divided(first, second)
+                }
+                throw isRejected ? Self.rejection(of: batch.steps[0], error) : error
+            }
+        }
+    }
+
+    private static func rejection(of step: Batch.Step, _ error: ClientError) -> any Error {
+        guard let name = step.words.first else { return error }
+        let command = String(decoding: name, as: UTF8.self).uppercased()
+        return Applier.stop(
+            "the cluster rejected \(command) (\(error))", key: step.keys.first, in: step.database)
+    }
+
+    func publish(_ checkpoint: Checkpoint) throws {
+        try feed.spool.publish(checkpoint, of: feed.number)
+        try feed.trim(to: checkpoint)
+        feed.update { $0.applied = checkpoint }
+    }
+}

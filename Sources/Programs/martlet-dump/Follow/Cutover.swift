@@ -1,0 +1,341 @@
+internal import MartletClient
+internal import MartletEssentials
+internal import MartletFollowing
+internal import MartletPlatform
+internal import MartletRESP
+internal import Synchronization
+
+/// `martlet-dump cutover`: moves the right to write from the source to the cluster.
+///
+/// Invariant: the two never accept writes at the same time. So a failure is undone only while the
+/// cluster is known to be read-only.
+final class Cutover {
+    /// A primary refuses writes while it has fewer replicas. `CLIENT PAUSE` would not do: when it
+    /// ends, the queued writes succeed on the old server.
+    private static let fence = (name: "min-replicas-to-write", value: "1000000")
+    /// The fence has no effect while this is 0.
+    private static let lag = (name: "min-replicas-max-lag", value: "10")
+    /// The follower's lag at which the pause begins without trying for less.
+    private static let lagNsGoal: UInt64 = 200_000_000
+    private static let catchUpsMax = 10
+
+    private let migration: Migration
+    private let pauseNsMax: UInt64
+    private var record: CutoverRecord
+
+    private var spool: Spool { migration.spool }
+    private var fences: Bool { !migration.options.has("--no-fence") }
+
+    init(_ migration: Migration) throws {
+        self.migration = migration
+        let seconds = min(migration.options.number("--pause-max") ?? 10, 1 << 24)
+        pauseNsMax = UInt64(seconds) * 1_000_000_000
+        record = try CutoverRecord.load(from: migration.spool) ?? CutoverRecord()
+    }
+
+    private func say(_ text: String) {
+        let stream: CommandLineTool.Stream = migration.options.has("--json") ? .error : .output
+        CommandLineTool.write(text.printable + "\n", to: stream)
+    }
+
+    /// Returns the exit status.
+    func run() async throws -> Int32 {
+        // A closed output must not end the process while the source is fenced.
+        Signal.ignoreBrokenPipes()
+        if migration.options.has("--undo") {
+            try await undoOnRequest()
+            return 0
+        }
+        let target = try await Target(migration.options, migration.state)
+        var pauseMs: UInt64?
+        if try await migration.isFollowed(target) {
+            pauseMs = try await cutOver(target)
+        } else if record.stage == .fencing {
+            throw Follower.abandoned
+        }
+        record.stage = .finished
+        try record.save(in: spool)
+        let pause = pauseMs.map { " Writes were paused for \($0) ms." } ?? ""
+        say("Done: the cluster accepts writes.\(pause) Point the clients at it.")
+        if !record.settings.isEmpty {
+            say("The source refuses writes until it restarts, or until 'cutover --undo'.")
+        }
+        if migration.options.has("--json") {
+            let json: JSON = [
+                "pause_ms": pauseMs.map(JSON.exact) ?? .null,
+                "former_settings": record.settingsJSON,
+            ]
+            CommandLineTool.write(json.text + "\n")
+        }
+        return 0
+    }
+
+    /// Returns the length of the pause.
+    private func cutOver(_ target: Target) async throws -> UInt64 {
+        StopSignals.watch { Migration.isInterrupted.store(true, ordering: .relaxed) }
+        let startNs: UInt64
+        if record.stage == .fencing {
+            do {
+                startNs = try await fenceAndSeal(target)
+            } catch {
+                try await undo(target, after: error)
+            }
+        } else {
+            // An earlier run has sealed the checkpoints, but the source may have restarted since.
+            startNs = SystemClock.monotonicNs()
+            try await confirmFence(of: migration.primaries(awaitsFollower: false), since: nil)
+        }
+        migration.deadline = nil
+        do {
+            try await migration.retry { try await target.send("STOP") }
+        } catch {
+            throw Failure.failed(
+                "the cluster has not confirmed that it accepts writes (\(error.text)). It may, so "
+                    + "the source keeps refusing them: run 'cutover' again, or with --undo")
+        }
+        return (SystemClock.monotonicNs() - startNs) / 1_000_000
+    }
+
+    /// All that can be undone. Returns when the pause began.
+    private func fenceAndSeal(_ target: Target) async throws -> UInt64 {
+        if FileSystem.exists(spool.path(CutoverRecord.fileName)) { try await unseal(target) }
+        let primaries = try await migration.primaries(awaitsFollower: true)
+        try checkSource(primaries)
+        try await Verifier(migration, target, primaries, isFollowed: true).recheck()
+        // It changes nothing, and shows that the topology can be changed.
+        try await migration.retry { try await target.send("START") }
+        let replicas = fences ? primaries.flatMap(connectToReplicas) : []
+        let servers = fences ? primaries.map(\.connection) + replicas : []
+        let changes = try servers.map(plannedChanges)
+        try await catchUp(primaries)
+
+        try record.save(in: spool)
+        let startNs = SystemClock.monotonicNs()
+        migration.deadline = (
+            startNs + pauseNsMax, .failed("the pause has become too long (see --pause-max)")
+        )
+        for (server, settings) in zip(servers, changes) {
+            server.timeoutMs = pauseNsMax / 1_000_000
+            for (name, value, former) in settings {
+                say("Setting \(name) to \(value) on \(server.address); it was \(former).")
+                try server.call("CONFIG", "SET", name, value)
+            }
+        }
+        let ends = try primaries.map { try $0.connection.info("replication") }
+        for (primary, end) in zip(primaries, ends) {
+            try await migration.waitForFollower(of: primary, toReach: end)
+            // The source still sends deletions of expired keys. None may arrive after a client's
+            // write to the cluster.
+            try spool.hold(primary.shard.number, at: 0)
+            let sealed = try await migration.retry {
+                try await target.setSealed(true, shard: primary.shard.number)
+            }
+            guard sealed.covers(end.offset, of: primary.shard.generation) else {
+                throw Failure.failed(
+                    "the follower has copied \(primary.shard.primary) again meanwhile")
+            }
+        }
+        try confirmFence(of: primaries, since: ends)
+        try migration.checkDeadline()
+        record.stage = .opening
+        try record.save(in: spool)
+        return startNs
+    }
+
+    // MARK: Before the pause
+
+    private func checkSource(_ primaries: [Migration.Primary]) throws {
+        for connection in primaries.map(\.connection) {
+            let info = try connection.info()
+            guard !fences || !info.isOlder(than: 6, 2, 7) else {
+                throw Failure.failed(
+                    "scripts can write to \(info.product) despite \(Self.fence.name): stop the "
+                        + "writers of \(connection.address) yourself, and use --no-fence")
+            }
+            guard try !Source.isMigratingSlots(connection) else {
+                throw Failure.failed(
+                    "\(connection.address) is migrating slots: wait for that to end")
+            }
+            // After a failover, the former primary may have returned as a primary.
+            if !info.isCluster,
+                let named = try? migration.source.connect(to: migration.source.address).info(),
+                named.isPrimary, named["run_id"] != info["run_id"]
+            {
+                throw Failure.failed(
+                    "the follower follows \(connection.address), but \(migration.source.address) is "
+                        + "a primary too: stop it, or make it a replica")
+            }
+        }
+    }
+
+    /// They are fenced too, or a failover would accept writes again.
+    private func connectToReplicas(of primary: Migration.Primary) -> [SourceConnection] {
+        primary.replicas.compactMap { address in
+            do {
+                return try migration.source.connect(to: address, timeoutMs: 5000)
+            } catch {
+                say("Warning: this replica would accept writes after a failover: \(error.text).")
+                return nil
+            }
+        }
+    }
+
+    private func setting(_ name: String, of server: SourceConnection) throws -> String {
+        guard let value = try server.call("CONFIG", "GET", name).elements.last?.bulkText else {
+            throw Failure.failed("\(server.address) has no setting \(name)")
+        }
+        return value
+    }
+
+    /// Notes the present values in the record, unless an interrupted run has.
+    private func plannedChanges(of server: SourceConnection) throws
+        -> [(name: String, value: String, former: String)]
+    {
+        let wanted: [(name: String, value: String)]
+        do {
+            wanted =
+                try setting(Self.lag.name, of: server) == "0"
+                ? [Self.lag, Self.fence] : [Self.fence]
+        } catch let error as Failure {
+            throw Failure.failed(
+                "\(error.text). Without CONFIG, stop its writers and use --no-fence")
+        }
+        return try wanted.map { name, value in
+            let noted = record.settings.first { $0.server == server.address && $0.name == name }
+            let former = try noted?.value ?? setting(name, of: server)
+            if noted == nil {
+                record.settings.append(.init(server: server.address, name: name, value: former))
+            }
+            return (name, value, former)
+        }
+    }
+
+    /// The pause lasts about as long as the follower lags.
+    private func catchUp(_ primaries: [Migration.Primary]) async throws {
+        var lagNs = UInt64.max
+        for _ in 0..<Self.catchUpsMax where lagNs > Self.lagNsGoal {
+            let startNs = SystemClock.monotonicNs()
+            let ends = try primaries.map { try $0.connection.info("replication") }
+            for (primary, end) in zip(primaries, ends) {
+                try await migration.waitForFollower(of: primary, toReach: end)
+            }
+            let (formerNs, nextNs) = (lagNs, SystemClock.monotonicNs() - startNs)
+            lagNs = nextNs
+            if lagNs >= formerNs { break }
+        }
+        guard lagNs < pauseNsMax else {
+            throw Failure.failed(
+                "the follower lags by \(lagNs / 1_000_000) ms and does not catch up: reduce the "
+                    + "source's writes, or raise --pause-max")
+        }
+        guard try spool.isLocked(.follower) else {
+            throw Failure.failed("'follow' is not running with the spool \(spool.directory)")
+        }
+        try migration.checkDeadline()
+    }
+
+    /// Throws if a server may have accepted a write after its last offset was read.
+    private func confirmFence(of primaries: [Migration.Primary], since ends: [SourceInfo]?) throws {
+        let current = try migration.source.discover(known: migration.state.shards)
+        var isSame =
+            current.map(\.primary) == primaries.map(\.shard.primary)
+            && current.map(\.slots) == migration.state.shards.map(\.slots)
+        for (index, primary) in primaries.enumerated() {
+            let (connection, info) = (
+                primary.connection, try primary.connection.info("replication")
+            )
+            let id = ends?[index].replicationID ?? primary.shard.replicationID
+            isSame =
+                try isSame && info.isPrimary && info.replicationID == id
+                && !Source.isMigratingSlots(connection)
+                && (!fences || setting(Self.fence.name, of: connection) == Self.fence.value)
+        }
+        guard isSame else {
+            throw Failure.failed(
+                "the source has failed over, restarted or been reconfigured during the cut-over"
+                    + (ends == nil ? ": run 'cutover' with --undo" : ""))
+        }
+    }
+
+    // MARK: Undoing
+
+    private func unseal(_ target: Target) async throws {
+        try spool.removeFiles { $0.hasSuffix(".hold") }
+        for shard in migration.state.shards {
+            _ = try await migration.retry { try await target.setSealed(false, shard: shard.number) }
+        }
+    }
+
+    /// Tries every server before it throws.
+    private func restoreSource() throws {
+        var problems: [String] = []
+        record.settings = record.settings.reversed().filter { setting in
+            do {
+                let server = try migration.source.connect(to: setting.server, timeoutMs: 10_000)
+                guard try self.setting(setting.name, of: server) != setting.value else {
+                    return false
+                }
+                try server.call("CONFIG", "SET", setting.name, setting.value)
+                say("Restored \(setting.name) to \(setting.value) on \(setting.server).")
+                return false
+            } catch {
+                problems.append("\(setting.name) of \(setting.server) (\(error.text))")
+                return true
+            }
+        }
+        try record.save(in: spool)
+        guard problems.isEmpty else {
+            throw Failure.failed("could not restore " + problems.joined(separator: ", "))
+        }
+    }
+
+    private func undo(_ target: Target, after cause: any Error) async throws -> Never {
+        migration.deadline = nil
+        Migration.isInterrupted.store(false, ordering: .relaxed)
+        guard FileSystem.exists(spool.path(CutoverRecord.fileName)) else {
+            throw Failure.failed("\(cause.text). Nothing was changed")
+        }
+        do {
+            record.stage = .fencing
+            let restoring = Result { try restoreSource() }
+            try await unseal(target)
+            try restoring.get()
+            try FileSystem.removeFile(spool.path(CutoverRecord.fileName))
+        } catch {
+            throw Failure.failed(
+                "\(cause.text). Undoing the cut-over has failed too (\(error.text)): run 'cutover' "
+                    + "with --undo")
+        }
+        throw Failure.failed("\(cause.text). The cut-over was undone: the source accepts writes")
+    }
+
+    private func undoOnRequest() async throws {
+        guard FileSystem.exists(spool.path(CutoverRecord.fileName)) else {
+            return say("There is nothing to undo.")
+        }
+        // Until the cluster may have opened, the source does not have to wait for it.
+        if record.stage == .fencing { try restoreSource() }
+        if record.stage != .finished {
+            do {
+                try await unseal(Target(migration.options, migration.state))
+                record.stage = .fencing
+            } catch let error as ClientError where error.isNotFollower {
+                if record.stage == .opening { record.stage = .finished }
+            }
+        }
+        try restoreSource()
+        guard record.stage == .fencing else {
+            return say(
+                "The source accepts writes again. So does the cluster, which does not follow it.")
+        }
+        try FileSystem.removeFile(spool.path(CutoverRecord.fileName))
+        say("The source accepts writes again.")
+    }
+}
+
+extension Error {
+    /// Without the name of a `Failure`'s case.
+    fileprivate var text: String {
+        if case .failed(let reason) = self as? Failure { reason } else { "\(self)" }
+    }
+}

@@ -1,0 +1,249 @@
+internal import Glibc
+internal import MartletClient
+internal import MartletEssentials
+internal import MartletFollowing
+internal import MartletPlatform
+internal import Synchronization
+
+/// `martlet-dump follow`: a `Receiver` and an `Applier` for each primary of the source.
+///
+/// It can be killed at any moment. The cluster's checkpoints say what is applied, and the spool
+/// what has arrived.
+final class Follower: Sendable {
+    private enum Ending { case cutOver, resharded }
+
+    static let abandoned = Failure.failed(
+        "the cluster no longer follows this spool's migration: to begin again, empty the cluster "
+            + "and use a new spool")
+
+    private static let tickMs = 100
+    private static let ticksPerReport = 20
+    private static let watchMs: UInt32 = 1000
+    /// For how many looks a new slot map must stay the same. Every change costs full syncs.
+    private static let steadyCount = 5
+    private static let shareMin = 4 * Feed.chunkSizeMax
+
+    private let options: FollowOptions
+    private let state: SharedState
+    private let source: Source
+    /// The slots of the source's primaries, as last seen.
+    private let slotMap = Mutex<[KeySelection.Slots]>([])
+
+    static func say(_ text: String) { CommandLineTool.write(text.printable + "\n", to: .error) }
+
+    private var spool: Spool { state.spool }
+
+    static func run(_ options: FollowOptions) async throws -> Int32 {
+        let spool = Spool(directory: options.value("--spool") ?? "")
+        try FileSystem.createDirectory(spool.directory)
+        let lock = try spool.acquire(.follower)
+        defer { withExtendedLifetime(lock) {} }
+        StopSignals.watch {
+            say("Stopped. The cluster stays read-only: run 'follow' again to continue.")
+            _exit(0)
+        }
+        try await Follower(options, spool).run()
+        say("The cut-over is complete.")
+        return 0
+    }
+
+    private init(_ options: FollowOptions, _ spool: Spool) throws {
+        guard let url = options.url else { fatalError("'follow' has no URL") }
+        guard try CutoverRecord.load(from: spool)?.stage != .finished else {
+            throw Failure.failed("the migration of the spool \(spool.directory) has been cut over")
+        }
+        let stored = try spool.loadState()
+        // Files with names like its own would be removed.
+        let foreign = try FileSystem.names(in: spool.directory).first { $0.first?.isNumber == true }
+        if stored == nil, let foreign {
+            throw Failure.failed("\(spool.directory) is not a spool, and has a file \(foreign)")
+        }
+        state = SharedState(stored ?? SpoolState(), in: spool)
+        self.options = options.completed(by: stored?.options ?? [:])
+        source = try Source(url, self.options)
+    }
+
+    private func run() async throws {
+        let resyncs = options.has("--resync")
+        let known = resyncs ? [] : state.current.shards
+        if !known.isEmpty, source.url.description != state.current.url { try checkSameSource() }
+        var shards = try source.discover(known: known)
+        let target = try await Target(options, state.current)
+        try Preflight(source, shards, target.limits).print(asJSON: options.has("--json"))
+        let members = await target.members()
+        try state.update { state in
+            (state.url, state.options) = (source.url.description, options.kept)
+            state.members = members
+            if resyncs {
+                state.retired += state.shards.map(\.number)
+                (state.shards, state.exclusions) = ([], [])
+            }
+            state.exclusions += options.all("--exclude").filter { !state.exclusions.contains($0) }
+        }
+        if !state.current.hasStarted { try await start(target) }
+        watch()
+        while true {
+            try await adopt(shards, target)
+            guard try await follow(target) == .resharded else { return }
+            Self.say("The slot map has changed. Once it is steady, the changed shards are copied.")
+            shards = try await steadyShards()
+        }
+    }
+
+    /// A full sync from a wrong address would replace the cluster's keys.
+    private func checkSameSource() throws {
+        let info = try source.connect(to: source.address).info("replication")
+        guard !state.current.shards.contains(where: { info.continues($0.replicationID) }) else {
+            return
+        }
+        throw Failure.failed(
+            "the spool follows \(state.current.url), and \(source.url) does not continue its "
+                + "stream: use --resync to replace the cluster's keys with those of the new source")
+    }
+
+    private func start(_ target: Target) async throws {
+        if let other = try await target.follower(), other != state.current.id {
+            throw Failure.failed(
+                "the cluster has another follower, \(other): use its spool, or abandon its "
+                    + "migration with DFOLLOW STOP and FLUSHALL")
+        }
+        try await target.requireEmpty(isExact: false)
+        try await target.client.insist { try await target.send("START") }
+        do {
+            // A client may have written just before.
+            try await target.requireEmpty(isExact: true)
+        } catch {
+            try await target.client.insist { try await target.send("STOP") }
+            throw error
+        }
+        try state.update { $0.hasStarted = true }
+    }
+
+    // MARK: Shards
+
+    /// Keeps the shards whose slots are unchanged. The others begin with a full sync.
+    ///
+    /// A slot's migration puts a key's `RESTORE` and its `DEL` into two streams without an order.
+    /// So each shard is applied only to the slots that it had when it was copied.
+    private func adopt(_ shards: [Source.Shard], _ target: Target) async throws {
+        try state.update { state in
+            let former = state.shards
+            state.shards = shards.map { shard in
+                if let same = former.first(where: { $0.slots == shard.slots }) { return same }
+                state.lastNumber += 1
+                return .init(number: state.lastNumber, slots: shard.slots, primary: shard.primary)
+            }
+            state.retired += former.filter { !state.shards.contains($0) }.map(\.number)
+        }
+        try note(shards)
+        for number in state.current.retired {
+            do {
+                _ = try await target.client.insist {
+                    try await target.setSealed(true, shard: number)
+                }
+            } catch let error as ClientError where error.isNotFollower {
+                throw Self.abandoned
+            }
+            try spool.removeFiles { $0.hasPrefix("\(number).") }
+        }
+        try state.update { $0.retired = [] }
+    }
+
+    private func note(_ shards: [Source.Shard]) throws {
+        slotMap.withLock { $0 = shards.map(\.slots) }
+        for known in state.current.shards {
+            guard let shard = shards.first(where: { $0.slots == known.slots }) else { continue }
+            if shard.primary != known.primary {
+                Self.say("\(shard.primary) has replaced \(known.primary) as a primary.")
+            }
+            try state.update(shard: known.number) {
+                ($0.primary, $0.replicas) = (shard.primary, shard.replicas)
+            }
+        }
+    }
+
+    /// Looks for failovers and resharding until the process ends.
+    private func watch() {
+        _ = SystemThread(name: "watcher") { [self] in
+            while true {
+                SystemClock.sleep(ms: Self.watchMs)
+                // The receivers report outages and a failing spool.
+                try? note(source.discover(known: state.current.shards))
+            }
+        }
+    }
+
+    private func steadyShards() async throws -> [Source.Shard] {
+        var (last, count) = ([Source.Shard](), 0)
+        while count < Self.steadyCount {
+            try await Task.sleep(for: .milliseconds(Self.watchMs))
+            do {
+                let shards = try source.discover(known: state.current.shards)
+                (last, count) = (shards, shards == last ? count + 1 : 0)
+            } catch is SourceOutage {
+                count = 0
+            }
+        }
+        return last
+    }
+
+    // MARK: Following
+
+    private func spoolShare() throws -> Int {
+        let names = try FileSystem.names(in: spool.directory)
+        let used = names.compactMap { FileSystem.size(of: spool.path($0)) }.reduce(0, +)
+        let sizeMax =
+            try options.number("--spool-max")
+            ?? (FileSystem.freeBytes(at: spool.directory) + used) / 2
+        let count = state.current.shards.count
+        guard sizeMax / count >= Self.shareMin else {
+            throw Failure.failed(
+                "the spool needs at least \(count * Self.shareMin) bytes, but has \(sizeMax): "
+                    + "see --spool-max")
+        }
+        return sizeMax / count
+    }
+
+    private func follow(_ target: Target) async throws -> Ending {
+        let share = try spoolShare()
+        let feeds = state.current.shards.map { Feed(shard: $0.number, state, sizeMax: share) }
+        for feed in feeds {
+            Receiver.start(feed, source, psyncCommand: options.value("--psync-command") ?? "PSYNC")
+        }
+        let ending = try await withThrowingTaskGroup(of: Ending.self) { group in
+            for feed in feeds { group.addTask { try await Applier.run(feed, target) } }
+            group.addTask { try await self.supervise(feeds) }
+            defer { group.cancelAll() }
+            return try await group.next() ?? .cutOver
+        }
+        guard ending == .resharded else { return ending }
+        for feed in feeds { feed.update { $0.isStopped = true } }
+        while feeds.contains(where: \.status.isReceiving) {
+            try await Task.sleep(for: .milliseconds(Self.tickMs))
+        }
+        return ending
+    }
+
+    private func supervise(_ feeds: [Feed]) async throws -> Ending {
+        let slots = feeds.map(\.shard.slots)
+        for tick in 1... {
+            try await Task.sleep(for: .milliseconds(Self.tickMs))
+            if try CutoverRecord.load(from: spool)?.stage == .finished { break }
+            if let failure = feeds.lazy.compactMap(\.status.failure).first { throw failure }
+            guard slotMap.withLock({ $0 == slots }) else { return .resharded }
+            if tick.isMultiple(of: Self.ticksPerReport) { report(feeds) }
+        }
+        report(feeds)
+        return .cutOver
+    }
+
+    private func report(_ feeds: [Feed]) {
+        for report in feeds.map(FeedReport.init) {
+            guard options.has("--json") else {
+                Self.say(report.text)
+                continue
+            }
+            CommandLineTool.write(report.json.text + "\n")
+        }
+    }
+}

@@ -1,0 +1,143 @@
+internal import MartletClient
+internal import MartletFollowing
+internal import MartletPlatform
+internal import Synchronization
+
+/// A migration as `verify` and `cutover` see it: from outside the follower, through the spool.
+final class Migration {
+    /// A primary of the source, and the shard of the spool that follows it.
+    struct Primary {
+        let shard: SpoolState.Shard
+        let replicas: [SocketAddress]
+        let selection: KeySelection
+        let connection: SourceConnection
+    }
+
+    /// Set by SIGINT and SIGTERM during a cut-over. Every wait then fails.
+    static let isInterrupted = Atomic(false)
+
+    let options: FollowOptions
+    let spool: Spool
+    let source: Source
+    private(set) var state: SpoolState
+    /// No wait goes beyond it.
+    var deadline: (ns: UInt64, failure: Failure)?
+    private let timeoutNs: UInt64
+    private let lock: SequentialFile
+
+    init(_ options: FollowOptions) throws {
+        spool = Spool(directory: options.value("--spool") ?? "")
+        guard let state = try spool.loadState(), state.hasStarted else {
+            throw Failure.failed("'follow' has not started with the spool \(spool.directory)")
+        }
+        (self.state, self.options) = (state, options.completed(by: state.options))
+        guard let url = options.url ?? (try? SourceURL(state.url)) else {
+            throw spool.damage("it has no source")
+        }
+        source = try Source(url, self.options)
+        timeoutNs = UInt64(min(options.number("--timeout") ?? 60, 1 << 24)) * 1_000_000_000
+        lock = try spool.acquire(.tool)
+        try spool.removeFiles { $0.hasSuffix(".hold") }
+    }
+
+    /// Whether the cluster still follows this migration.
+    func isFollowed(_ target: Target) async throws -> Bool {
+        do {
+            _ = try await retry { try await target.checkpoint(of: 0) }
+            return true
+        } catch let error as ClientError where error.isNotFollower {
+            return false
+        }
+    }
+
+    /// Connects to the source's primaries.
+    ///
+    /// - Parameter awaitsFollower: whether to wait until the follower streams from each of them.
+    func primaries(awaitsFollower: Bool) async throws -> [Primary] {
+        var shards: [Source.Shard] = []
+        try await wait(pollMs: 250, needsFollower: awaitsFollower) {
+            state = try spool.loadState() ?? state
+            shards = try source.discover(known: state.shards)
+            guard awaitsFollower else { return nil }
+            guard shards.map(\.slots) == state.shards.map(\.slots),
+                shards.map(\.primary) == state.shards.map(\.primary)
+            else { return ("the follower has yet to find the source's primaries", "") }
+            let applied = try state.shards.map { try spool.applied(of: $0.number) }
+            let loading = zip(state.shards, applied).first { !$1.covers(0, of: $0.generation) }
+            guard let (shard, _) = loading else { return nil }
+            let sizes = try FileSystem.names(in: spool.directory).filter { $0.hasSuffix(".rdb") }
+                .map { FileSystem.size(of: spool.path($0)) }
+            return (
+                "the follower is copying the snapshot of \(shard.primary)", "\(applied)\(sizes)"
+            )
+        }
+        return try shards.map { shard in
+            let known =
+                state.shards.first { $0.slots == shard.slots }
+                ?? .init(number: 0, slots: shard.slots, primary: shard.primary)
+            return Primary(
+                shard: known, replicas: shard.replicas, selection: state.selection(of: known),
+                connection: try source.connect(to: shard.primary))
+        }
+    }
+
+    /// Waits until the follower has applied what the primary had written when it reported `info`.
+    func waitForFollower(of primary: Primary, toReach info: SourceInfo) async throws {
+        let (number, address) = (primary.shard.number, primary.connection.address)
+        try await wait(pollMs: 2, needsFollower: true) {
+            guard let shard = try spool.loadState()?.shards.first(where: { $0.number == number }),
+                shard.replicationID == info.replicationID
+            else { return ("the follower does not follow \(address) any more", "") }
+            let applied = try spool.applied(of: number)
+            guard !applied.covers(info.offset, of: shard.generation) else { return nil }
+            return ("the follower lags behind \(address)", "\(applied.nonce)")
+        }
+    }
+
+    /// Polls until `obstacle` is nil, and fails if its `progress` stays the same for too long.
+    private func wait(
+        pollMs: Int, needsFollower: Bool, _ obstacle: () throws -> (text: String, progress: String)?
+    ) async throws {
+        let quietNs: UInt64 = 5_000_000_000
+        var (progress, progressNs) = ("", SystemClock.monotonicNs())
+        var (saidNs, pauseMs) = (progressNs, pollMs)
+        while let current = try obstacle() {
+            let nowNs = SystemClock.monotonicNs()
+            if current.progress != progress { (progress, progressNs) = (current.progress, nowNs) }
+            try checkDeadline()
+            guard try !needsFollower || spool.isLocked(.follower) else {
+                throw Failure.failed("'follow' is not running with the spool \(spool.directory)")
+            }
+            guard nowNs < progressNs + timeoutNs else {
+                throw Failure.failed("\(current.text), and makes no progress (see --timeout)")
+            }
+            if nowNs > saidNs + quietNs {
+                Follower.say("Waiting: \(current.text).")
+                saidNs = nowNs
+            }
+            try await Task.sleep(for: .milliseconds(pauseMs))
+            pauseMs = max(pollMs, min(2 * pauseMs, 20))
+        }
+    }
+
+    func checkDeadline() throws {
+        guard !Self.isInterrupted.load(ordering: .relaxed) else {
+            throw Failure.failed("interrupted")
+        }
+        if let deadline, SystemClock.monotonicNs() > deadline.ns { throw deadline.failure }
+    }
+
+    /// Repeats an idempotent request to the cluster while it fails for a reason that may pass.
+    func retry<Result>(_ work: () async throws -> Result) async throws -> Result {
+        let endNs = SystemClock.monotonicNs() + timeoutNs
+        while true {
+            do {
+                return try await work()
+            } catch let error as ClientError where error.mayPass {
+                guard SystemClock.monotonicNs() < endNs else { throw error }
+            }
+            try checkDeadline()
+            try await Task.sleep(for: .milliseconds(100))
+        }
+    }
+}

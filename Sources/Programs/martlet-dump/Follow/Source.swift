@@ -1,0 +1,112 @@
+internal import MartletClient
+internal import MartletFollowing
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletTLS
+
+/// The Redis that is followed: how to connect to its servers, and which of them are primaries.
+struct Source: Sendable {
+    /// A primary as it is now.
+    struct Shard: Equatable {
+        var slots: KeySelection.Slots
+        let primary: SocketAddress
+        let replicas: [SocketAddress]
+    }
+
+    /// Of the servers that one search tries.
+    private static let candidatesMax = 64
+
+    let url: SourceURL
+    private let tls: TLSClient?
+
+    init(_ url: SourceURL, _ options: FollowOptions) throws {
+        var url = url
+        let environment = ProgramEnvironment.all
+        url.password =
+            try url.password
+            ?? Secrets.clientPassword(
+                variable: environment["MARTLET_SOURCE_PASSWORD"],
+                fileVariable: environment["MARTLET_SOURCE_PASSWORD_FILE"]
+            ).flatMap { $0.isEmpty ? nil : Array($0.utf8) }
+        self.url = url
+        tls = try options.sourceTLS(isEnabled: url.usesTLS).makeClient()
+    }
+
+    var address: SocketAddress { SocketAddress(host: url.host, port: url.port) }
+
+    func connect(to address: SocketAddress, timeoutMs: UInt64 = 60_000) throws -> SourceConnection {
+        try SourceConnection(to: address, url, tls: tls, timeoutMs: timeoutMs)
+    }
+
+    /// The current primaries, ascending by slot.
+    ///
+    /// Without Redis Cluster, it is the server that continues the known stream. Only if there is
+    /// none is it the one that the URL leads to, which means a full sync.
+    func discover(known: [SpoolState.Shard]) throws -> [Shard] {
+        var candidates = [address] + known.map(\.primary)
+        var trustedCount = candidates.count
+        candidates += known.flatMap(\.replicas)
+        var (tried, problems, fallback) = ([SocketAddress](), [any Error](), Shard?.none)
+        while !candidates.isEmpty, tried.count < Self.candidatesMax {
+            let (candidate, isTrusted) = (candidates.removeFirst(), trustedCount > 0)
+            if isTrusted { trustedCount -= 1 }
+            guard !tried.contains(candidate) else { continue }
+            tried.append(candidate)
+            do {
+                let connection = try connect(to: candidate, timeoutMs: 5000)
+                let info = try connection.info()
+                if info.isCluster { return try clusterShards(connection) }
+                if let primary = info.primary {
+                    candidates.insert(primary, at: 0)
+                    if isTrusted { trustedCount += 1 }
+                    continue
+                }
+                let shard = Shard(
+                    slots: KeySelection.allSlots, primary: candidate, replicas: info.replicas)
+                let id = known.first?.replicationID ?? ""
+                if id.isEmpty || info.continues(id) { return [shard] }
+                if isTrusted, fallback == nil { fallback = shard }
+            } catch {
+                problems.append(error)
+            }
+        }
+        if let fallback { return [fallback] }
+        throw problems.first ?? SourceOutage(description: "\(address) has no primary")
+    }
+
+    private func clusterShards(_ connection: SourceConnection) throws -> [Shard] {
+        guard try SourceInfo(connection.call("CLUSTER", "INFO"))["cluster_state"] == "ok" else {
+            throw connection.outage("the Redis Cluster is down")
+        }
+        var shards: [Shard] = []
+        let rows = try connection.call("CLUSTER", "SLOTS").elements.map(\.elements)
+        for row in rows.sorted(by: { $0.first?.integerValue ?? 0 < $1.first?.integerValue ?? 0 }) {
+            let servers = row.dropFirst(2).map(\.elements).compactMap { server -> SocketAddress? in
+                guard server.count >= 2,
+                    let port = server[1].integerValue.flatMap(UInt16.init(exactly:))
+                else { return nil }
+                let host = server[0].bulkText ?? ""
+                return SocketAddress(
+                    host: host.isEmpty ? connection.address.host : host, port: port)
+            }
+            guard let primary = servers.first, let first = row[0].integerValue,
+                let last = row[1].integerValue, first <= last
+            else { throw connection.outage("unexpected reply to CLUSTER SLOTS") }
+            if let index = shards.firstIndex(where: { $0.primary == primary }) {
+                shards[index].slots.append(first...last)
+            } else {
+                let replicas = servers.dropFirst().sorted { "\($0)" < "\($1)" }
+                shards.append(Shard(slots: [first...last], primary: primary, replicas: replicas))
+            }
+        }
+        guard !shards.isEmpty else { throw connection.outage("the Redis Cluster has no slots") }
+        return shards
+    }
+
+    /// Whether a primary of a Redis Cluster is moving keys to or from another one.
+    static func isMigratingSlots(_ connection: SourceConnection) throws -> Bool {
+        guard try connection.info("cluster").isCluster else { return false }
+        let nodes = try connection.call("CLUSTER", "NODES").bulkText ?? ""
+        return nodes.contains("->-") || nodes.contains("-<-")
+    }
+}

@@ -1,0 +1,144 @@
+internal import MartletClient
+internal import MartletEssentials
+internal import MartletFollowing
+internal import MartletPlatform
+internal import MartletRESP
+internal import MartletTLS
+
+/// A problem with a source that may pass. One that needs the operator is a `Failure`.
+struct SourceOutage: Error, CustomStringConvertible {
+    let description: String
+}
+
+/// A blocking connection to one Redis server. Confined to one thread at a time.
+final class SourceConnection {
+    private static let passingCodes = [
+        "LOADING", "BUSY", "NOMASTERLINK", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "MOVED", "ASK",
+    ]
+
+    let address: SocketAddress
+    let socket: BlockingSocket
+    /// For one reply, or for sending a pipeline.
+    var timeoutMs: UInt64
+    private var parser: ReplyParser
+    private var database: UInt64 = 0
+
+    init(to address: SocketAddress, _ url: SourceURL, tls: TLSClient?, timeoutMs: UInt64) throws {
+        (self.address, self.timeoutMs) = (address, timeoutMs)
+        var limits = ReplyLimits()
+        limits.bulkSizeMax = 16 << 30
+        parser = ReplyParser(limits: limits)
+        do {
+            let endNs = SystemClock.monotonicNs() + timeoutMs * 1_000_000
+            socket = try BlockingSocket(to: address, tls: tls, untilNs: endNs)
+        } catch {
+            throw SourceOutage(description: "cannot connect to \(address): \(error)")
+        }
+        guard url.user != nil || url.password != nil else { return }
+        try send([["AUTH"] + (url.user.map { [$0] } ?? []) + [url.password ?? []]])
+        // The text could quote the password.
+        guard case .error(let text) = try receiveAny() else { return }
+        guard !text.hasPrefix("ERR max number") else { throw problem(text, of: "AUTH") }
+        throw problem(text.hasPrefix("WRONGPASS") ? "WRONGPASS" : "NOAUTH", of: "AUTH")
+    }
+
+    private var endNs: UInt64 { SystemClock.monotonicNs() + timeoutMs * 1_000_000 }
+
+    func send(_ commands: [[any StoredValue]]) throws {
+        var bytes: [UInt8] = []
+        for words in commands {
+            bytes += "*\(words.count)\r\n".utf8
+            for word in words.map(\.storedBytes) {
+                bytes += "$\(word.count)\r\n".utf8
+                bytes += word
+                bytes += "\r\n".utf8
+            }
+        }
+        do { try socket.send(bytes, untilNs: endNs) } catch { throw outage("\(error)") }
+    }
+
+    func receiveBytes() throws -> [UInt8] {
+        let bytes: [UInt8]?
+        do { bytes = try socket.receive(untilNs: endNs) } catch { throw outage("\(error)") }
+        guard let bytes else { throw outage("the connection was closed") }
+        return bytes
+    }
+
+    /// The next reply, also if it is an error.
+    func receiveAny() throws -> Reply {
+        while true {
+            switch parser.next() {
+            case .reply(let reply): return reply
+            case .needMore: parser.append(try receiveBytes())
+            case .failed: throw Failure.failed("\(address) does not reply like a Redis")
+            }
+        }
+    }
+
+    /// - Parameter command: what it replies to, for an error's text.
+    func receive(_ command: String) throws -> Reply {
+        let reply = try receiveAny()
+        if case .error(let text) = reply { throw problem(text, of: command) }
+        return reply
+    }
+
+    @discardableResult
+    func call(_ name: String, _ arguments: any StoredValue...) throws -> Reply {
+        try send([[name] + arguments])
+        return try receive(name)
+    }
+
+    func outage(_ reason: String) -> SourceOutage {
+        SourceOutage(description: "\(address): \(reason)".printable)
+    }
+
+    /// The error to throw for an error reply.
+    func problem(_ text: String, of command: String) -> any Error {
+        let code = String(text.prefix { $0 != " " })
+        if Self.passingCodes.contains(code) || text.hasPrefix("ERR max number")
+            || text.contains("BGSAVE")
+        {
+            return outage(text)
+        }
+        guard code != "NOAUTH", code != "WRONGPASS" else {
+            return Failure.failed(
+                "the source \(address) did not accept the user and password (\(code)): give the "
+                    + "password in the URL, or in MARTLET_SOURCE_PASSWORD")
+        }
+        return Failure.failed("the source \(address) refused \(command): \(text)".printable)
+    }
+
+    func select(_ database: UInt64) throws {
+        guard database != self.database else { return }
+        try call("SELECT", String(database))
+        self.database = database
+    }
+
+    func info(_ section: String = "default") throws -> SourceInfo {
+        SourceInfo(try call("INFO", section))
+    }
+
+    /// Passes the keys of a database to `body`, in pages. A key can occur twice.
+    func scan(_ database: UInt64, _ body: ([[UInt8]]) async throws -> Void) async throws {
+        var cursor = DatabaseReader.firstCursor
+        repeat {
+            try select(database)
+            let parts = try call("SCAN", cursor, "COUNT", 200).elements
+            guard parts.count == 2, let next = parts[0].bulkBytes else {
+                throw Failure.failed("\(address) does not reply to SCAN like a Redis")
+            }
+            try await body(parts[1].elements.compactMap(\.bulkBytes))
+            cursor = next
+        } while cursor != DatabaseReader.firstCursor
+    }
+}
+
+extension Reply {
+    var bulkBytes: [UInt8]? { if case .bulk(let bytes) = self { bytes } else { nil } }
+
+    var bulkText: String? { bulkBytes.map { String(decoding: $0, as: UTF8.self) } }
+
+    var integerValue: Int? { if case .integer(let value) = self { Int(value) } else { nil } }
+
+    var elements: [Reply] { if case .array(let items) = self { items } else { [] } }
+}

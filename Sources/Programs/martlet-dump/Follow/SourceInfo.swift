@@ -1,0 +1,64 @@
+internal import MartletPlatform
+internal import MartletRESP
+
+/// A server's reply to `INFO`.
+struct SourceInfo {
+    private let fields: [(name: Substring, value: Substring)]
+
+    init(_ reply: Reply) {
+        fields = (reply.bulkText ?? "").split(whereSeparator: \.isNewline).compactMap { line in
+            let parts = line.split(separator: ":", maxSplits: 1)
+            return parts.count == 2 ? (parts[0], parts[1]) : nil
+        }
+    }
+
+    subscript(name: String) -> String? { fields.first { $0.name == name }.map { String($0.value) } }
+
+    /// The fields like `PREFIXsuffix:a=1,b=2`.
+    func records(_ prefix: String) -> [(suffix: String, values: [Substring: Substring])] {
+        fields.filter { $0.name.hasPrefix(prefix) }.map { name, value in
+            let pairs = value.split(separator: ",").map { $0.split(separator: "=", maxSplits: 1) }
+            let values = pairs.filter { $0.count == 2 }.map { ($0[0], $0[1]) }
+            return (String(name.dropFirst(prefix.count)), Dictionary(values) { first, _ in first })
+        }
+    }
+
+    var product: String {
+        self["valkey_version"].map { "Valkey \($0)" } ?? "Redis \(self["redis_version"] ?? "?")"
+    }
+
+    func isOlder(than version: Int...) -> Bool {
+        let own = self["redis_version"]?.split(separator: ".").compactMap { Int($0) } ?? []
+        return own.lexicographicallyPrecedes(version)
+    }
+
+    var isCluster: Bool { self["cluster_enabled"] == "1" }
+    var isPrimary: Bool { self["role"] == "master" }
+    var replicationID: String { self["master_replid"] ?? "" }
+    var offset: Int { self["master_repl_offset"].flatMap { Int($0) } ?? 0 }
+
+    /// Whether the server continues the stream with this replication ID.
+    func continues(_ id: String) -> Bool { id == replicationID || id == self["master_replid2"] }
+
+    /// Of a replica.
+    var primary: SocketAddress? { Self.address(self["master_host"], self["master_port"]) }
+
+    /// A follower announces no port, and is not among them.
+    var replicas: [SocketAddress] {
+        records("slave").compactMap {
+            Self.address($0.values["ip"].map(String.init), $0.values["port"].map(String.init))
+        }
+    }
+
+    /// Those that have keys.
+    var databases: [(number: UInt64, keyCount: Int)] {
+        records("db").compactMap { suffix, values in
+            UInt64(suffix).map { ($0, values["keys"].flatMap { Int($0) } ?? 0) }
+        }
+    }
+
+    private static func address(_ host: String?, _ port: String?) -> SocketAddress? {
+        guard let host, let port = port.flatMap({ UInt16($0) }), port > 0 else { return nil }
+        return SocketAddress(host: host, port: port)
+    }
+}

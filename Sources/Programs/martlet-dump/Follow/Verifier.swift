@@ -1,0 +1,191 @@
+internal import MartletClient
+internal import MartletEssentials
+internal import MartletFollowing
+internal import MartletPlatform
+internal import MartletRDB
+internal import MartletRESP
+
+/// `martlet-dump verify`: compares every key and function library of the source and the cluster.
+final class Verifier {
+    private struct Difference {
+        /// Nil for a function library.
+        let database: UInt64?
+        let key: [UInt8]
+        let reason: String
+
+        var text: String {
+            let place = database.map { "key \(key.quoted) in database \($0)" }
+            return "\(place ?? "function library \(key.quoted)"): \(reason)"
+        }
+
+        var json: JSON {
+            [
+                "database": database.map(JSON.exact) ?? .null, "key": .string(key.percentEncoded),
+                "reason": .string(reason),
+            ]
+        }
+    }
+
+    private static let fileName = "differences.json"
+    /// Further differences are only counted.
+    private static let listedMax = 1000
+    private static let reportNs: UInt64 = 2_000_000_000
+
+    private let migration: Migration
+    private let target: Target
+    private let primaries: [Migration.Primary]
+    private let isFollowed: Bool
+    /// By primary.
+    private let infos: [SourceInfo]
+    private var listed: [Difference] = []
+    private var (keyCount, differenceCount) = (0, 0)
+    private var saidNs = SystemClock.monotonicNs()
+
+    /// Returns the exit status.
+    static func run(_ migration: Migration) async throws -> Int32 {
+        let target = try await Target(migration.options, migration.state)
+        let isFollowed = try await migration.isFollowed(target)
+        let primaries = try await migration.primaries(awaitsFollower: isFollowed)
+        return try await Verifier(migration, target, primaries, isFollowed: isFollowed).run()
+    }
+
+    init(
+        _ migration: Migration, _ target: Target, _ primaries: [Migration.Primary],
+        isFollowed: Bool
+    ) throws {
+        (self.migration, self.target, self.primaries) = (migration, target, primaries)
+        self.isFollowed = isFollowed
+        infos = try primaries.map { try $0.connection.info() }
+    }
+
+    private func run() async throws -> Int32 {
+        for index in primaries.indices {
+            try await compareKeys(ofPrimary: index)
+            try await compareFunctions(ofPrimary: index)
+        }
+        for database in 0..<KeySelection.databaseCount { try await findExtraKeys(in: database) }
+        let differences = JSON.array(listed.map(\.json))
+        try migration.spool.save(differences, as: Self.fileName)
+        if migration.options.has("--json") {
+            let json: JSON = [
+                "keys": .integer(keyCount), "difference_count": .integer(differenceCount),
+                "differences": differences,
+            ]
+            CommandLineTool.write(json.text + "\n")
+        } else {
+            let noun = differenceCount == 1 ? "difference" : "differences"
+            let verdict = differenceCount == 0 ? "no difference" : "\(differenceCount) \(noun)"
+            let lines = listed.map { "Different: \($0.text)\n" }
+            CommandLineTool.write(lines.joined() + "Compared \(keyCount) keys: \(verdict).\n")
+        }
+        return differenceCount == 0 ? 0 : 1
+    }
+
+    /// Throws if a key that the last `verify` has reported still differs.
+    func recheck() async throws {
+        for entry in try migration.spool.load(Self.fileName, \.elements) ?? [] {
+            guard let key = entry["key"]?.string.flatMap({ [UInt8](percentEncoded: $0) }),
+                let database = entry["database"]?.integer.flatMap({ UInt64(exactly: $0) }),
+                let index = primaries.firstIndex(where: { $0.selection.includes(key) })
+            else { continue }
+            try await withComparison(index, database) { try await confirm([key], $0) }
+            guard let difference = listed.first else { continue }
+            throw Failure.failed(
+                "'verify' has found a difference that is still there: \(difference.text). Write "
+                    + "the key again on the source, or run 'follow' with --exclude or --resync")
+        }
+    }
+
+    private func note(_ difference: Difference) {
+        // A scan can return a key twice.
+        guard
+            !listed.contains(where: {
+                ($0.database, $0.key) == (difference.database, difference.key)
+            })
+        else { return }
+        differenceCount += 1
+        if listed.count < Self.listedMax { listed.append(difference) }
+    }
+
+    // MARK: Keys
+
+    private func comparison(_ index: Int, _ database: UInt64, _ client: Martlet?) -> Comparison {
+        Comparison(
+            migration: migration, primary: primaries[index], database: database, client: client,
+            isFollowed: isFollowed, hasRelativeTTLs: infos[index].isOlder(than: 7))
+    }
+
+    private func withComparison(
+        _ index: Int, _ database: UInt64, _ body: (Comparison) async throws -> Void
+    ) async throws {
+        guard database < KeySelection.databaseCount else {
+            return try await body(comparison(index, database, nil))
+        }
+        try await target.withClient(of: Int(database)) {
+            try await body(comparison(index, database, $0))
+        }
+    }
+
+    private func confirm(_ suspects: [[UInt8]], _ comparison: Comparison) async throws {
+        for (key, reason) in try await comparison.differences(among: suspects) {
+            note(Difference(database: comparison.database, key: key, reason: reason))
+        }
+        guard SystemClock.monotonicNs() > saidNs + Self.reportNs else { return }
+        saidNs = SystemClock.monotonicNs()
+        Follower.say("\(keyCount) keys and \(differenceCount) differences so far")
+    }
+
+    private func compareKeys(ofPrimary index: Int) async throws {
+        let primary = primaries[index]
+        for (database, _) in infos[index].databases {
+            try await withComparison(index, database) { comparison in
+                try await primary.connection.scan(database) { page in
+                    let keys = page.filter(primary.selection.includes)
+                    keyCount += keys.count
+                    try await confirm(comparison.suspects(among: keys), comparison)
+                }
+            }
+        }
+    }
+
+    private func findExtraKeys(in database: Int) async throws {
+        try await target.scan(database) { page, client in
+            for (index, primary) in primaries.enumerated() {
+                let (keys, connection) = (
+                    page.filter(primary.selection.includes), primary.connection
+                )
+                guard !keys.isEmpty else { continue }
+                try connection.select(UInt64(database))
+                try connection.send(keys.map { ["EXISTS", $0] })
+                let missing = try keys.filter { _ in try connection.receive("EXISTS") == .integer(0)
+                }
+                try await confirm(missing, comparison(index, UInt64(database), client))
+            }
+        }
+    }
+
+    // MARK: Functions
+
+    private func compareFunctions(ofPrimary index: Int) async throws {
+        guard !infos[index].isOlder(than: 7) else { return }
+        let primary = primaries[index]
+        func libraries(in payload: [UInt8]?) throws -> [[UInt8]] {
+            try FunctionPayload.decode(payload ?? [], sizeMax: .max, countMax: .max)
+        }
+        let before = try libraries(in: primary.connection.call("FUNCTION", "DUMP").bulkBytes)
+        guard !before.isEmpty else { return }
+        if isFollowed {
+            try await migration.waitForFollower(
+                of: primary, toReach: primary.connection.info("replication"))
+        }
+        let copies = try await migration.retry {
+            try await libraries(in: target.client.command("FUNCTION", "DUMP", isRead: true).bytes)
+        }
+        let after = try libraries(in: primary.connection.call("FUNCTION", "DUMP").bulkBytes)
+        for code in before where after.contains(code) && !copies.contains(code) {
+            let head = Array(code.prefix { $0 != UInt8(ascii: "\n") })
+            note(
+                Difference(database: nil, key: head, reason: "missing or different in the cluster"))
+        }
+    }
+}

@@ -1,0 +1,66 @@
+import MartletFollowing
+import Testing
+
+@Suite struct TranslationTests {
+    @Test(arguments: [
+        ("EXPIRE k 2", "PEXPIREAT k 7000"), ("PSETEX k 2 v", "SET k v PXAT 5002"),
+        ("SET k EX NX EX 1", "SET k EX NX PXAT 6000"), ("SET k v PXAT 1", "SET k v PXAT 1"),
+        ("RESTORE k 5 p", "RESTORE k 5005 p ABSTTL"), ("RESTORE k 0 p", "RESTORE k 0 p"),
+        ("XTRIM k MAXLEN = 5 LIMIT 100", "XTRIM k MAXLEN = 5"),
+        ("MSETNX a 1 a 2", "MSET a 1 a 2"),
+    ])
+    func `a command gets a form that does not depend on when it runs`(given: String, sent: String) {
+        #expect(translate(words(given)) == .write([words(sent)]))
+    }
+
+    @Test func `what cannot be applied is refused with its key`() {
+        let key = Array("k".utf8)
+        #expect(
+            translate(words("JSON.SET k $ 1"))
+                == .refused(reason: "unsupported command JSON.SET", key: key))
+        #expect(
+            translate(words("DEL k"), in: 16) == .refused(reason: "DEL in database 16", key: key))
+        #expect(translate(words("MOVE k 20")) == .refused(reason: "MOVE in database 20", key: key))
+        for text in [
+            "SWAPDB 0 1", "CONFIG SET a b", "DFOLLOW STOP", "EVAL x 1 k", "DKEYS DELETE *",
+        ] {
+            guard case .refused = translate(words(text)) else {
+                Issue.record("\(text) was not refused")
+                continue
+            }
+        }
+    }
+
+    @Test func `an excluded key never affects another one`() {
+        let selection = KeySelection(exclusions: ["x*"])
+        #expect(translate(words("JSON.SET x $ 1"), selection) == .excluded)
+        #expect(translate(words("MSET x 1 k 2"), selection) == .write([words("MSET k 2")]))
+        #expect(
+            translate(words("RENAME x k"), selection)
+                == .refused(reason: "RENAME also uses an excluded key", key: Array("k".utf8)))
+    }
+
+    @Test func `a key of another shard is left to that one`() {
+        // The slots of these keys are 15495 and 3300.
+        let selection = KeySelection(slots: [0...8000])
+        #expect(translate(words("DEL a"), selection) == .nothing)
+        #expect(translate(words("DEL b"), selection) == .write([words("DEL b")]))
+    }
+
+    @Test func `a large command is split between its elements`() throws {
+        let elements = (0..<120_000).map { Array("\($0)".utf8) }
+        guard case .write(let parts) = translate(words("ZADD k NX") + elements) else {
+            throw CancellationError()
+        }
+        #expect(parts.count == 20)
+        #expect(parts.allSatisfy { $0.starts(with: words("ZADD k NX")) && $0.count % 2 == 1 })
+        #expect(parts.flatMap { $0[3...] } == elements)
+    }
+
+    @Test func `a function command can be repeated`() {
+        #expect(translate(words("FUNCTION LOAD c")) == .function(words("LOAD REPLACE c")))
+        #expect(
+            translate(words("FUNCTION RESTORE p APPEND")) == .function(words("RESTORE p REPLACE")))
+        #expect(translate(words("FUNCTION RESTORE p FLUSH")) == .function(words("RESTORE p FLUSH")))
+    }
+}

@@ -1,0 +1,1 @@
+"""The tests of martlet-dump follow, verify and cutover."""

@@ -1,0 +1,570 @@
+"""Migrations from real Redis servers to real nodes. tools/check-follow runs these tests."""
+
+import itertools
+import json
+import os
+import re
+import shlex
+import signal
+import subprocess
+import tempfile
+import threading
+import time
+import unittest
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextlib import ExitStack, closing
+from pathlib import Path
+
+from manual.examples import matches, steps
+from releases.nodes import (
+    HOST,
+    WAIT_SECONDS_MAX,
+    Connection,
+    Node,
+    Nodes,
+    ReplyError,
+    form_cluster,
+    free_port,
+    run,
+    wait_for,
+)
+
+from .programs import Follower, Redis, call_cluster, contents, kill, source_program, spawn
+
+BINARIES = Path(os.environ["BINARIES"])
+DUMP = BINARIES / "martlet-dump"
+JOB = Path(__file__).with_name("job.rb")
+MANUAL = Path(__file__).parents[3] / "docs/migration.md"
+# An overloaded machine must not make a cut-over give up.
+PATIENCE = ["--pause-max", WAIT_SECONDS_MAX]
+soak_only = unittest.skipUnless("SOURCES" in os.environ, "needs --soak")
+
+ALL_TYPES = """
+    SET @s text; APPEND @s more; SETRANGE @s 20 x; SETBIT @bits 100 1; BITFIELD @bits INCRBY u8 0 7
+    INCRBY @n 5; INCRBYFLOAT @f 1.5; MSET @a 1 @b 2; MSETNX @c 1 @d 2; GETDEL @d; RENAME @c @e
+    SETEX @t1 9000 v; SET @t2 v PX 9000000; SET @t3 v; EXPIRE @t3 9000; GETEX @a EX 9000
+    SET @t4 v EX 9000; PERSIST @t4; RPUSH @l a b c d e; LPOP @l; LINSERT @l BEFORE c x; LSET @l 0 y
+    BLMOVE @l @l2 LEFT RIGHT 0; SORT @l ALPHA STORE @sorted; SADD @set 1 2 3 a b; SPOP @set
+    SADD @ints 1 2 3; SUNIONSTORE @union @set @ints; HSET @h a 1 b 2; HINCRBYFLOAT @h a 0.25
+    EXPIRE @h 9000; ZADD @z 1 a 2.5 b inf c -0 d; ZINCRBY @z 0.1 a; ZPOPMAX @z
+    ZUNIONSTORE @zu 2 @z @ints; GEOADD @geo 13.4 52.5 berlin; PFADD @hll a b c; PFCOUNT @hll
+    PFMERGE @hll2 @hll; XADD @x * a 1; XADD @x MAXLEN ~ 100 * b 2; XADD @x * c 3
+    XGROUP CREATE @x g 0; XREADGROUP GROUP g one COUNT 2 STREAMS @x >; XAUTOCLAIM @x g two 0 0 COUNT 1
+    XGROUP CREATE @empty g $ MKSTREAM; MULTI; INCR @n; SELECT 3; SET @s three; EXEC
+    COPY @s @copy DB 15; SET @moved v; MOVE @moved 0; PUBLISH channel message
+"""
+LIBRARY = "#!lua name=@\nredis.register_function('@', function() return 7 end)"
+
+
+class Migrating(unittest.TestCase):
+    program = "redis-server"
+
+    def setUp(self) -> None:
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.stack = self.enterContext(ExitStack())
+        self.spool = self.folder / "spool"
+        self.numbers = itertools.count(1)
+        self.is_over = threading.Event()
+
+    def redis(self, *options: object) -> Redis:
+        return Redis(self.stack, self.folder, self.program, *options)
+
+    def cluster(self, count: int = 1, **settings: object) -> Node:
+        group = self.stack.enter_context(Nodes(self.folder))
+        self.nodes = [group.add(f"node{number}") for number in range(count)]
+        self.settings = {name.replace("_", "-"): each for name, each in settings.items()}
+        form_cluster(self.nodes, BINARIES, self.settings)
+        wait_for("moves to end", lambda: not self.nodes[0].get("/v1/transfers")["moving"])
+        return self.nodes[0]
+
+    def follow(self, url: str, *options: object) -> Follower:
+        line = [DUMP, "follow", "--node", self.nodes[0].address, "--spool", self.spool, *options]
+        self.follower = Follower(self.stack, [*line, url], self.folder / f"{next(self.numbers)}.log")
+        return self.follower
+
+    def tool(self, name: str, *options: object, status: int = 0) -> str:
+        return run(DUMP, name, "--spool", self.spool, *options, status=status)
+
+    def catch_up(self, source: Redis, node: Node | None = None) -> None:
+        mark = call_cluster(source.port, "INCR", "mark")
+        reader = node or self.nodes[0]
+        self.follower.wait_for("the follower", lambda: int(reader.call("GET", "mark") or 0) == mark)
+
+    def cut_over(self, *options: object) -> str:
+        output = self.tool("cutover", *PATIENCE, *options)
+        self.follower.wait_for_exit(0)
+        return output
+
+    def differences(self) -> list[tuple[int, str]]:
+        report = json.loads(self.tool("verify", "--json", status=1).splitlines()[-1])
+        return sorted((each["database"], each["key"]) for each in report["differences"])
+
+    def write_until_refused(self, write: Callable[[int], object]) -> Future[int]:
+        """The result is the number of acknowledged writes."""
+
+        def work() -> int:
+            for count in itertools.count():
+                try:
+                    write(count)
+                except ReplyError as error:
+                    self.assertIn("NOREPLICAS", str(error))
+                    return count
+                if self.is_over.wait(0.05):
+                    break
+            raise AssertionError("the source has never refused a write")
+
+        pool = self.stack.enter_context(ThreadPoolExecutor(1))
+        self.stack.callback(self.is_over.set)
+        return pool.submit(work)
+
+
+class EverySource(Migrating):
+    """What is tested with each product and version."""
+
+    def test_sidekiq_jobs_run_once_through_crashes(self) -> None:
+        source, node = self.redis(), self.cluster(3)
+
+        def sidekiq(url: str) -> subprocess.Popen[bytes]:
+            line = ["sidekiq", "--require", JOB, "--concurrency", 2]
+            return spawn(self.stack, line, self.folder / "worker", REDIS_URL=url, RUBYOPT="-W0")
+
+        def increment(number: int) -> None:
+            source.call("EVAL", "redis.call('INCR', KEYS[1]) redis.call('RPUSH', KEYS[2], ARGV[1])",
+                        2, "counter", f"log:{number % 8}", number)
+
+        worker = sidekiq(source.url)
+        line = ["ruby", "-W0", "-r", JOB, "-e", "puts enqueue_until_refused"]
+        producer = spawn(self.stack, line, self.folder / "producer", REDIS_URL=source.url)
+        increments = self.write_until_refused(increment)
+        wait_for("jobs to run", lambda: source.call("HLEN", "runs") > 10)
+        for _ in range(3):
+            self.follow(source.url)
+            self.catch_up(source)
+            kill(self.follower.process)
+        self.follow(source.url)
+        self.catch_up(source)
+        node.kill()
+        self.catch_up(source, self.nodes[1])
+        node.start(BINARIES)
+        self.assertIn("no difference", self.tool("verify"))
+
+        source.secretly("INCRBY", "counter", 1000)
+        self.assertEqual(self.differences(), [(0, "counter")])
+        self.assertIn("'counter'", self.tool("cutover", *PATIENCE, status=1))
+        source.secretly("DECRBY", "counter", 1000)
+
+        worker.terminate()
+        worker.wait(WAIT_SECONDS_MAX)
+        wait_for("a backlog", lambda: source.call("LLEN", "queue:default") > 10)
+        self.assertIn(f"min-replicas-to-write to 1000000 on {source.address}", self.cut_over())
+        self.assertIn("no difference", self.tool("verify"))
+        self.assertEqual(source.info("sync_full"), "1")
+        count = increments.result(WAIT_SECONDS_MAX)
+        self.assertEqual(int(node.call("GET", "counter")), count)
+        for start in range(8):
+            logged = node.call("LRANGE", f"log:{start}", 0, -1)
+            self.assertEqual(list(map(int, logged)), list(range(start, count, 8)))
+
+        self.assertEqual(producer.wait(WAIT_SECONDS_MAX), 0)
+        jobs = int((self.folder / "producer").read_text().split()[-1])
+        self.assertLess(node.call("HLEN", "runs"), jobs)
+        worker = sidekiq(f"redis://{node.address}")
+        wait_for("the jobs", lambda: node.call("LLEN", "queue:default") == 0)
+        wait_for("the last jobs", lambda: int(node.call("GET", "done")) >= jobs)
+        self.assertEqual(node.call("HVALS", "runs"), [b"1"] * jobs)
+
+    def test_all_types_arrive_in_the_snapshot_and_in_the_stream(self) -> None:
+        source, node = self.redis(), self.cluster()
+        version = [int(part) for part in source.info("redis_version").split(".")]
+        has_field_ttls = source.call("COMMAND", "INFO", "hexpire") != [None]
+
+        def fill(prefix: str) -> None:
+            source.run(ALL_TYPES.replace("@", prefix))
+            # Its value is written in parts.
+            source.call("RPUSH", prefix + "large", *(os.urandom(100_000) for _ in range(50)))
+            source.call("RESTORE", prefix + "copy", 9_000_000, source.call("DUMP", prefix + "large"))
+            if version >= [7]:
+                source.call("FUNCTION", "LOAD", LIBRARY.replace("@", prefix))
+            if has_field_ttls:
+                source.run(f"HSET {prefix}ttl a 1 b 2; HEXPIRE {prefix}ttl 9000 FIELDS 1 a")
+
+        fill("old")
+        self.follow(source.url)
+        self.catch_up(source)
+        fill("new")
+        source.run("SELECT 5; SET flushed v; FLUSHDB; SET kept v")
+        self.catch_up(source)
+        databases = [0, 3, 5, 15]
+        self.assertEqual(contents(node.port, databases), contents(source.port, databases))
+        self.assertIn("no difference", self.tool("verify"))
+        for prefix in ["old", "new"] if version >= [7] else []:
+            self.assertEqual(node.call("FCALL", prefix, 0), 7)
+            self.assertEqual(
+                node.call("PEXPIRETIME", prefix + "t1"), source.call("PEXPIRETIME", prefix + "t1"))
+        for prefix in ["old", "new"] if has_field_ttls else []:
+            words = ["HPEXPIRETIME", prefix + "ttl", "FIELDS", "2", "a", "b"]
+            self.assertEqual(node.call(*words), source.call(*words))
+
+        for command in ["DEL olds", "SET extra v", "HSET newh a 9", "EXPIRE oldt1 99000",
+                        "LSET newlarge 7 x", "XGROUP SETID oldx g 0"]:
+            source.secretly(*command.split())
+        planted = ["extra", "newh", "newlarge", "olds", "oldt1", "oldx"]
+        self.assertEqual(self.differences(), [(0, key) for key in planted])
+
+        source.run("FLUSHALL; SET after v")
+        self.catch_up(source)
+        self.cut_over()
+        self.assertEqual(contents(node.port, databases), contents(source.port, databases))
+
+
+class Following(Migrating):
+    def test_the_manual(self) -> None:
+        source, node = self.redis(), self.cluster()
+        source.run("MSET a 1 b 2; SWAPDB 8 9")
+        places = {
+            "redis.example:6379": source.address, "-h redis.example": f"-p {source.port}",
+            "10.0.0.1:7379": node.address, "-h 10.0.0.1 -p 7379": f"-p {node.port}",
+            "/var/spool/martlet": str(self.spool)}
+        text = "".join(re.findall(r"```console migration\n(.*?)```", MANUAL.read_text(), re.DOTALL))
+        for place, actual in places.items():
+            text = text.replace(place, actual)
+        self.assertGreater(len(steps(text)), 6)
+        for command, expected in steps(text):
+            name, *words = shlex.split(command)
+            program = DUMP if name == DUMP.name else Path(name)
+            if words[0] == "follow" and "--check" not in words:
+                log = self.folder / "follower"
+                follower = spawn(self.stack, [program, *words], log)
+                wait_for(command, lambda: matches(expected + "...", log.read_text()))
+                continue
+            patience = PATIENCE if words[0] == "cutover" else []
+            output = run(program, *words, *patience, status=3 if "--check" in words else 0)
+            self.assertTrue(matches(expected, output), f"{command}\n{output}")
+        self.assertEqual(follower.wait(WAIT_SECONDS_MAX), 0)
+
+    def test_the_cluster_has_one_writer_and_no_expiry(self) -> None:
+        source, node = self.redis("--enable-debug-command", "yes"), self.cluster()
+        node.call("SET", "stale", "v")
+        self.assertIn("'stale'", self.follow(source.url).wait_for_exit(1))
+        node.call("DEL", "stale")
+        blocked = self.stack.enter_context(closing(Connection(node.port)))
+        blocked.socket.sendall(b"BLPOP queue 0\r\n")
+        wait_for("a blocked client", lambda: node.info()["blocked_clients"] == "1")
+        self.follow(source.url)
+        source.run("DEBUG SET-ACTIVE-EXPIRE 0; RPUSH queue job")
+        self.catch_up(source)
+        self.assertIn(b"READONLY", blocked.stream.readline())
+        for command in ["SET k v", "DEL mark", "FLUSHALL", "FLUSHDB", "FUNCTION FLUSH", "LPOP queue",
+                        "DCALL W 1 DO INCR n", "DKEYS DELETE *", "EVAL redis.call('incr','n') 0"]:
+            with self.assertRaisesRegex(ReplyError, "READONLY", msg=command):
+                node.call(*command.split())
+
+        # The follower lags until the first TTLs have passed.
+        kill(self.follower.process)
+        source.run("MULTI; SET kept 1 PX 500; INCR kept; PERSIST kept; SET late 1 PX 500; EXEC")
+        time.sleep(0.6)
+        self.follow(source.url)
+        self.catch_up(source)
+        self.assertEqual(node.call("MGET", "kept", "late"), [b"2", b"1"])
+        self.cut_over()
+        self.assertEqual(node.call("MGET", "kept", "late"), [b"2", None])
+        self.assertEqual(node.call("LPOP", "queue"), b"job")
+
+    def test_a_batch_runs_once_or_not_at_all(self) -> None:
+        node = self.cluster(3)
+        with self.assertRaisesRegex(ReplyError, "NOFOLLOWER"):
+            node.call("DAPPLY", "f:1", "", "a", 2, "INCR", "n")
+        node.call("DFOLLOW", "START", "f")
+        with self.assertRaisesRegex(ReplyError, "another follower"):
+            node.call("DFOLLOW", "START", "g")
+        for each, has_run in zip(self.nodes, [1, 0, 0]):
+            self.assertEqual(each.call("DAPPLY", "f:1", "", "a", 2, "INCR", "n"), [has_run, b"a"])
+        for tail in ["3 LPUSH n x", "2 INCR", "0", "1 FLUSHALL", "2 martlet.version n", "2 SELECT 16"]:
+            with self.assertRaises(ReplyError, msg=tail):
+                node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n", *tail.split())
+        self.assertEqual(node.call("DAPPLY", "f:1", "", ""), [0, b"a"])
+        self.assertEqual(node.call("GET", "n"), b"1")
+        # An ordinary transaction would continue on the last node.
+        for each in self.nodes[1:]:
+            each.kill()
+        with self.assertRaises(ReplyError):
+            node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n")
+        self.nodes[1].start(BINARIES)
+        wait_for("a majority", lambda: node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n"))
+        self.assertEqual(node.call("GET", "n"), b"2")
+
+    def test_it_needs_the_feature_level(self) -> None:
+        node = self.cluster(feature_level=3)
+        self.assertIn("feature level 4", self.follow(self.redis().url).wait_for_exit(1))
+        for command in [["DFOLLOW", "START", "f"], ["DAPPLY", "f:1", "", "a"]]:
+            with self.assertRaisesRegex(ReplyError, "feature level 4"):
+                node.call(*command)
+
+    def test_what_will_not_carry_over_stops_it(self) -> None:
+        source, node = self.redis("--databases", 32), self.cluster(value_max="1mb")
+        source.run("SET fine v; SETRANGE big 2000000 x; SELECT 20; SET far v")
+        report = run(DUMP, "follow", "--check", "--node", node.address, source.url, status=3)
+        self.assertRegex(report, "(?s)database 20.*'big'")
+        self.assertRegex(self.follow(source.url).wait_for_exit(1), "(?s)'far'.*'big'")
+        self.assertEqual(node.call("DBSIZE"), 0)
+        self.follow(source.url, "--exclude", "big", "--exclude", "far")
+        self.catch_up(source)
+
+        source.run("INCR n; SET grows v; SETRANGE grows 2000000 x; INCR n")
+        self.assertRegex(self.follower.wait_for_exit(1), "SETRANGE.*key 'grows'")
+        self.assertEqual(node.call("GET", "n"), b"1")
+        self.follow(source.url, "--exclude", "grow*")
+        self.catch_up(source)
+        self.assertEqual(node.call("MGET", "n", "grows"), [b"2", None])
+
+        source.run("DEL big grows; SELECT 20; FLUSHDB; SWAPDB 0 1")
+        self.assertIn("unsupported command SWAPDB", self.follower.wait_for_exit(1))
+        self.follow(source.url, "--resync")
+        source.call("SET", "mark", 100)
+        self.catch_up(source)
+        self.assertEqual(contents(node.port, [0, 1]), contents(source.port, [0, 1]))
+
+    def test_a_failed_cutover_is_undone(self) -> None:
+        source, node = self.redis("--min-replicas-max-lag", 0), self.cluster()
+        self.follow(source.url)
+        self.catch_up(source)
+        # A replica that refuses its fence makes the cut-over fail after the primary has taken its.
+        replica = self.redis("--replicaof", HOST, source.port)
+        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
+        replica.run("ACL SETUSER default -config|set")
+        self.assertIn("was undone", self.tool("cutover", *PATIENCE, status=1))
+        settings = ["min-replicas-to-write", "min-replicas-max-lag"]
+        self.assertEqual([source.setting(name) for name in settings], ["0", "0"])
+        self.catch_up(source)
+        with self.assertRaisesRegex(ReplyError, "READONLY"):
+            node.call("SET", "k", "v")
+
+        replica.run("ACL SETUSER default +@all")
+        self.cut_over()
+        with self.assertRaisesRegex(ReplyError, "NOREPLICAS"):
+            source.call("SET", "k", "v")
+        self.assertEqual(replica.setting(settings[0]), "1000000")
+        self.tool("cutover", "--undo")
+        self.assertEqual([source.setting(name) for name in settings], ["0", "0"])
+
+    def test_a_failover_and_a_lost_backlog(self) -> None:
+        source, node = self.redis(), self.cluster()
+        replica = self.redis("--replicaof", HOST, source.port, "--repl-diskless-sync", "no")
+        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
+        self.follow(source.url)
+        source.run("INCR n; SET old v")
+        self.catch_up(source)
+        # Neither may be ahead of the other.
+        source.run("CONFIG SET repl-ping-replica-period 9000; INCR n")
+        wait_for("the replica's write", lambda: replica.call("GET", "n") == b"2")
+        kill(source.process)
+        replica.run("REPLICAOF NO ONE; INCR n")
+        self.catch_up(replica)
+        self.assertEqual((node.call("GET", "n"), replica.info("sync_full")), (b"3", "0"))
+
+        kill(self.follower.process)
+        replica.run("CONFIG SET repl-backlog-size 16384; DEL old; INCR n")
+        for _ in range(10):
+            replica.call("SET", "filler", "x" * 100_000)
+        self.follow(source.url)
+        self.catch_up(replica)
+        self.assertEqual(replica.info("sync_full"), "1")
+        self.assertEqual(contents(node.port), contents(replica.port))
+        kill(self.follower.process)
+        self.assertIn("does not continue", self.follow(self.redis().url).wait_for_exit(1))
+
+    def test_the_spool_is_bounded_and_checked(self) -> None:
+        source, node, size_max = self.redis(), self.cluster(), 4 << 20
+        self.follow(source.url, "--spool-max", size_max)
+        self.catch_up(source)
+        node.kill()
+        for number in range(100):
+            source.call("SET", f"key:{number % 5}", os.urandom(100_000))
+            source.call("INCR", "n")
+        self.follower.wait_for("a full spool", lambda: "the spool is full" in self.follower.output)
+        self.assertLessEqual(sum(path.stat().st_size for path in self.spool.iterdir()), size_max)
+        kill(self.follower.process)
+        node.start(BINARIES)
+        segments = sorted(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
+        intact = segments[1].read_bytes()
+        segments[1].write_bytes(intact[:100] + bytes([intact[100] ^ 1]) + intact[101:])
+        self.assertIn("is damaged", self.follow(source.url).wait_for_exit(1))
+        segments[1].write_bytes(intact)
+        # A torn write at the end is fetched again.
+        last = max(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
+        last.write_bytes(last.read_bytes()[:-5])
+        self.follow(source.url)
+        self.catch_up(source)
+        self.assertEqual(contents(node.port), contents(source.port))
+        self.assertEqual(source.info("sync_full"), "1")
+
+    def test_tls_and_an_acl_user(self) -> None:
+        certificate, key, port = self.folder / "certificate", self.folder / "key", free_port()
+        run(Path("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+            "-nodes", "-subj", "/CN=redis", "-addext", f"subjectAltName=IP:{HOST}",
+            "-keyout", key, "-out", certificate)
+        source = self.redis(
+            "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file", key,
+            "--tls-ca-cert-file", certificate)
+        self.cluster()
+        rules = re.findall(r"ACL SETUSER martlet on >\S+ (.*)", MANUAL.read_text())[0]
+        source.run(f"ACL SETUSER martlet on >se@cret {rules}; SET k v")
+        url = f"rediss://martlet:se%40cret@{HOST}:{port}"
+        options = ["--source-cert", certificate, "--source-key", key]
+        output = self.follow(url, *options).wait_for_exit(1)
+        self.assertIn("certificate", output)
+        options += ["--source-cacert", certificate]
+        output += self.follow(url.replace("se%40", "no"), *options).wait_for_exit(1)
+        self.assertIn("WRONGPASS", output)
+        output += run(DUMP, "follow", "--check", "--node", self.nodes[0].address, *options, url)
+        self.follow(url, *options)
+        self.catch_up(source)
+        self.assertIn("MARTLET_SOURCE_PASSWORD", self.tool("verify", status=1))
+        source.secretly("SET", "k", "other")
+        output += self.tool("verify", url, status=1)
+        self.assertIn("key 'k'", output)
+        source.call("SET", "k", "v")
+        output += self.cut_over(url) + self.follower.output
+        self.assertNotIn("cret", output)
+        for path in self.spool.iterdir():
+            self.assertNotIn(b"cret", path.read_bytes())
+
+
+@soak_only
+class Redis62(EverySource):
+    def setUp(self) -> None:
+        super().setUp()
+        self.program = source_program("redis6.2")
+
+
+@soak_only
+class Redis8(EverySource):
+    def setUp(self) -> None:
+        super().setUp()
+        self.program = source_program("redis8")
+
+    def test_a_module_command_stops_it(self) -> None:
+        source, _ = self.redis(), self.cluster()
+        self.follow(source.url)
+        self.catch_up(source)
+        source.run("VADD vectors VALUES 2 1 0 first")
+        self.assertRegex(self.follower.wait_for_exit(1), "(?s)module vectorset.*VADD, key 'vectors'")
+        self.follow(source.url, "--exclude", "vectors")
+        self.catch_up(source)
+
+
+@soak_only
+class Valkey(EverySource):
+    def setUp(self) -> None:
+        super().setUp()
+        self.program = source_program("valkey9")
+
+
+@soak_only
+class Slow(Migrating):
+    def test_a_redis_cluster_with_failovers_and_resharding(self) -> None:
+        servers = [
+            self.redis("--cluster-enabled", "yes", "--cluster-port", free_port(),
+                       "--cluster-node-timeout", 5000) for _ in range(6)]
+        addresses = [server.address for server in servers]
+        run(Path("redis-cli"), "--cluster", "create", *addresses, "--cluster-replicas", 1,
+            "--cluster-yes")
+        wait_for("the replicas", lambda: all(
+            server.info("master_link_status") == "up" for server in servers[3:]))
+        node, seed = self.cluster(3), servers[2]
+        script = "redis.call('RPUSH', KEYS[1], ARGV[1]) redis.call('INCR', KEYS[2])"
+
+        def enqueue(number: int) -> None:
+            """A write that a failover interrupts is not repeated."""
+            keys = [f"{{{number % 20}}}:{name}" for name in ["jobs", "count"]]
+            try:
+                call_cluster(seed.port, "EVAL", script, 2, *keys, number)
+            except ReplyError as error:
+                if "NOREPLICAS" in str(error):
+                    raise
+            except OSError:
+                return
+
+        def replica_of(primary: Redis) -> Redis:
+            return next(s for s in servers[3:] if s.info("master_port") == str(primary.port))
+
+        writes = self.write_until_refused(enqueue)
+        for _ in range(3):
+            self.follow(servers[0].url)
+            self.catch_up(seed)
+            kill(self.follower.process)
+        self.follow(servers[0].url)
+        heirs = [replica_of(servers[0]), replica_of(servers[1])]
+        heirs[1].call("CLUSTER", "FAILOVER")
+        wait_for("the planned failover", lambda: heirs[1].info("role") == "master")
+        self.nodes[1].kill()
+        kill(servers[0].process)
+        wait_for("the failover", lambda: heirs[0].info("role") == "master" and all(
+            b"cluster_state:ok" in server.call("CLUSTER", "INFO") for server in servers[1:]))
+        self.nodes[1].start(BINARIES)
+        self.assertIn("no difference", self.tool("verify"))
+
+        run(Path("redis-cli"), "--cluster", "reshard", seed.address, "--cluster-slots", 200,
+            "--cluster-from", heirs[1].call("CLUSTER", "MYID").decode(),
+            "--cluster-to", seed.call("CLUSTER", "MYID").decode(), "--cluster-yes")
+        self.follower.wait_for("the new slots", lambda: "slot map" in self.follower.output)
+        self.assertIn("no difference", self.tool("verify"))
+        seed.secretly("SET", "a", "planted")
+        self.assertEqual(self.differences(), [(0, "a")])
+        seed.call("DEL", "a")
+        self.cut_over()
+        writes.result(WAIT_SECONDS_MAX)
+        expected = contents(seed.port) | contents(heirs[0].port) | contents(heirs[1].port)
+        self.assertEqual(len(expected), 41)
+        self.assertEqual(contents(node.port), expected)
+
+    def test_crashes_during_the_snapshot_and_a_large_command(self) -> None:
+        source, node = self.redis("--enable-debug-command", "yes"), self.cluster()
+        source.call("DEBUG", "POPULATE", 30_000)
+        source.call("RPUSH", "list", *range(120_000))
+        self.follow(source.url)
+        self.follower.wait_for("the first keys", lambda: node.call("DBSIZE") > 0)
+        kill(self.follower.process)
+        self.follow(source.url)
+        self.catch_up(source)
+        source.call("RPUSH", "list", *range(300_000))
+        self.follower.wait_for("a part", lambda: node.call("LLEN", "list") > 120_000)
+        kill(self.follower.process)
+        self.follow(source.url)
+        self.catch_up(source)
+        self.assertEqual((node.call("DBSIZE"), node.call("LLEN", "list")), (30_002, 420_000))
+        self.assertIn("no difference", self.tool("verify"))
+
+    def test_a_cutover_that_is_killed_can_be_undone_or_repeated(self) -> None:
+        source, node = self.redis(), self.cluster()
+        self.follow(source.url)
+        self.catch_up(source)
+        # A replica that hangs keeps the cut-over between the fences of the two servers.
+        replica = self.redis("--replicaof", HOST, source.port)
+        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
+
+        def interrupt() -> None:
+            self.follower.process.send_signal(signal.SIGSTOP)
+            source.call("INCR", "n")
+            replica.call("CONFIG", "RESETSTAT")
+            line = [DUMP, "cutover", "--spool", self.spool, *PATIENCE]
+            cutover = spawn(self.stack, line, self.folder / "cutover")
+            wait_for("the replica's settings to be read",
+                     lambda: "calls=2" in replica.info("cmdstat_config|get"))
+            replica.process.send_signal(signal.SIGSTOP)
+            self.follower.process.send_signal(signal.SIGCONT)
+            wait_for("the fence", lambda: source.setting("min-replicas-to-write") != "0")
+            kill(cutover)
+            replica.process.send_signal(signal.SIGCONT)
+
+        interrupt()
+        self.tool("cutover", "--undo")
+        self.catch_up(source)
+        interrupt()
+        self.assertIn("it was 0", self.cut_over())
+        self.assertEqual(node.call("INCR", "n"), 3)
+
+
+if __name__ == "__main__":
+    unittest.main()
