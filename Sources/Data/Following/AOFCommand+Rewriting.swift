@@ -34,7 +34,7 @@ extension AOFCommand {
 
     /// Of a command that Martlet lacks. Those of modules nearly always begin with their key.
     var presumedKeys: [[UInt8]] {
-        let keyless = ["swapdb", "cluster", "trimslots", "eval", "evalsha", "function", "script"]
+        let keyless = ["swapdb", "cluster", "trimslots", "eval", "evalsha", "function"]
         return keyless.contains(name) ? [] : Array(arguments.dropFirst().prefix(1))
     }
 

@@ -19,18 +19,16 @@ public enum Translation: Sendable, Equatable {
     case flush(database: UInt64?)
     /// The arguments of an idempotent `FUNCTION` command.
     case function(Words)
-    case script(Words)
     case refused(reason: String, key: [UInt8]?)
 
     /// - Parameter arrivalMs: when the follower received it. Redis 6.2 sends relative TTLs.
     public init(_ command: AOFCommand, arrivalMs: UInt64, _ selection: KeySelection) {
         switch command.name {
-        case "ping", "select", "multi", "exec", "replconf": self = .nothing
+        case "ping", "select", "multi", "exec", "replconf", "script": self = .nothing
         case "publish", "spublish": self = .message
         case "flushall": self = .flush(database: nil)
         case "flushdb": self = .flush(database: command.database)
         case "function" where !command.isTooLarge: self = .function(command.idempotentFunction)
-        case "script" where !command.isTooLarge: self = .script(command.arguments)
         default: self.init(onKeys: command, arrivalMs: arrivalMs, selection)
         }
     }

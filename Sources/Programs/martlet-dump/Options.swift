@@ -131,7 +131,9 @@ struct Options {
             }
         }
         guard words.count == 2, let action = Action(rawValue: words[0]) else {
-            throw .usage("expected 'export', 'import', 'import-users' or 'list', and a file")
+            throw .usage(
+                "expected 'export', 'import', 'import-users' or 'list', and a file; or 'follow', "
+                    + "'verify' or 'cutover'")
         }
         self.action = action
         path = words[1]

@@ -127,5 +127,6 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
         f"Peak memory with the backlog: {reporting.mebibytes(backlog_peak)}."
         f" Pause at the cut-over: {pause_ms} ms.")
     growth = peaks[1] / peaks[0]
-    report.goal("Follow: memory at ten times the data", f"{growth:.2f} ×", "≤ 1.25 ×", growth <= 1.25)
+    report.goal(
+        "Follow: memory at ten times the data", f"{growth:.2f} ×", "≤ 1.25 ×", growth <= 1.25)
     report.goal("Follow: pause at the cut-over", f"{pause_ms} ms", "≤ 2000 ms", pause_ms <= 2000)

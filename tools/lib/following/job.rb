@@ -20,7 +20,12 @@ end
 def enqueue_until_refused
   (0..).each do |number|
     Counted.perform_async(number)
-    sleep 0.1
+    # It keeps pace with the test's counter, which slows down while the follower lags.
+    count = Sidekiq.redis { |redis| redis.get("counter") }
+    20.times do
+      sleep 0.1
+      break if Sidekiq.redis { |redis| redis.get("counter") != count && redis.llen("queue:default") < 12 }
+    end
   rescue Redis::CommandError => error
     raise unless error.message.match?(/NOREPLICAS|EXECABORT/)
     return number

@@ -105,6 +105,10 @@ class Follower:
         lines = self.output.split("\n")[:-1]
         return [json.loads(line) for line in lines if line.startswith('{"source"')]
 
+    @property
+    def is_lagging(self) -> bool:
+        return any(each["lag_ms"] is None or each["lag_ms"] > 1000 for each in self.reports[-3:])
+
     def wait_for(self, what: str, condition: Any) -> None:
         def holds() -> bool:
             if self.process.poll() is not None:

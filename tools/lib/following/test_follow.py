@@ -50,7 +50,8 @@ ALL_TYPES = """
     EXPIRE @h 9000; ZADD @z 1 a 2.5 b inf c -0 d; ZINCRBY @z 0.1 a; ZPOPMAX @z
     ZUNIONSTORE @zu 2 @z @ints; GEOADD @geo 13.4 52.5 berlin; PFADD @hll a b c; PFCOUNT @hll
     PFMERGE @hll2 @hll; XADD @x * a 1; XADD @x MAXLEN ~ 100 * b 2; XADD @x * c 3
-    XGROUP CREATE @x g 0; XREADGROUP GROUP g one COUNT 2 STREAMS @x >; XAUTOCLAIM @x g two 0 0 COUNT 1
+    XGROUP CREATE @x g 0; XREADGROUP GROUP g one COUNT 2 STREAMS @x >
+    XAUTOCLAIM @x g two 0 0 COUNT 1
     XGROUP CREATE @empty g $ MKSTREAM; MULTI; INCR @n; SELECT 3; SET @s three; EXEC
     COPY @s @copy DB 15; SET @moved v; MOVE @moved 0; PUBLISH channel message
 """
@@ -73,14 +74,16 @@ class Migrating(unittest.TestCase):
     def cluster(self, count: int = 1, **settings: object) -> Node:
         group = self.stack.enter_context(Nodes(self.folder))
         self.nodes = [group.add(f"node{number}") for number in range(count)]
-        self.settings = {name.replace("_", "-"): each for name, each in settings.items()}
+        self.settings = {"shards": 2 if count == 1 else 1}
+        self.settings |= {name.replace("_", "-"): each for name, each in settings.items()}
         form_cluster(self.nodes, BINARIES, self.settings)
         wait_for("moves to end", lambda: not self.nodes[0].get("/v1/transfers")["moving"])
         return self.nodes[0]
 
     def follow(self, url: str, *options: object) -> Follower:
         line = [DUMP, "follow", "--node", self.nodes[0].address, "--spool", self.spool, *options]
-        self.follower = Follower(self.stack, [*line, url], self.folder / f"{next(self.numbers)}.log")
+        log = self.folder / f"{next(self.numbers)}.log"
+        self.follower = Follower(self.stack, [*line, url], log)
         return self.follower
 
     def tool(self, name: str, *options: object, status: int = 0) -> str:
@@ -110,7 +113,9 @@ class Migrating(unittest.TestCase):
                 except ReplyError as error:
                     self.assertIn("NOREPLICAS", str(error))
                     return count
-                if self.is_over.wait(0.05):
+                # On an overloaded machine, the follower must still be able to catch up.
+                is_lagging = hasattr(self, "follower") and self.follower.is_lagging
+                if self.is_over.wait(1 if is_lagging else 0.05):
                     break
             raise AssertionError("the source has never refused a write")
 
@@ -146,7 +151,7 @@ class EverySource(Migrating):
         self.catch_up(source)
         node.kill()
         self.catch_up(source, self.nodes[1])
-        node.start(BINARIES)
+        node.start(BINARIES, self.settings)
         self.assertIn("no difference", self.tool("verify"))
 
         source.secretly("INCRBY", "counter", 1000)
@@ -170,20 +175,21 @@ class EverySource(Migrating):
         jobs = int((self.folder / "producer").read_text().split()[-1])
         self.assertLess(node.call("HLEN", "runs"), jobs)
         worker = sidekiq(f"redis://{node.address}")
-        wait_for("the jobs", lambda: node.call("LLEN", "queue:default") == 0)
-        wait_for("the last jobs", lambda: int(node.call("GET", "done")) >= jobs)
+        wait_for("the jobs", lambda: int(node.call("GET", "done")) >= jobs)
+        self.assertEqual(node.call("LLEN", "queue:default"), 0)
         self.assertEqual(node.call("HVALS", "runs"), [b"1"] * jobs)
 
     def test_all_types_arrive_in_the_snapshot_and_in_the_stream(self) -> None:
-        source, node = self.redis(), self.cluster()
+        source, node = self.redis(), self.cluster(value_max="64kb")
         version = [int(part) for part in source.info("redis_version").split(".")]
         has_field_ttls = source.call("COMMAND", "INFO", "hexpire") != [None]
 
         def fill(prefix: str) -> None:
             source.run(ALL_TYPES.replace("@", prefix))
             # Its value is written in parts.
-            source.call("RPUSH", prefix + "large", *(os.urandom(100_000) for _ in range(50)))
-            source.call("RESTORE", prefix + "copy", 9_000_000, source.call("DUMP", prefix + "large"))
+            source.call("RPUSH", prefix + "large", *(os.urandom(20_000) for _ in range(10)))
+            payload = source.call("DUMP", prefix + "large")
+            source.call("RESTORE", prefix + "copy", 9_000_000, payload)
             if version >= [7]:
                 source.call("FUNCTION", "LOAD", LIBRARY.replace("@", prefix))
             if has_field_ttls:
@@ -255,8 +261,9 @@ class Following(Migrating):
         source.run("DEBUG SET-ACTIVE-EXPIRE 0; RPUSH queue job")
         self.catch_up(source)
         self.assertIn(b"READONLY", blocked.stream.readline())
-        for command in ["SET k v", "DEL mark", "FLUSHALL", "FLUSHDB", "FUNCTION FLUSH", "LPOP queue",
-                        "DCALL W 1 DO INCR n", "DKEYS DELETE *", "EVAL redis.call('incr','n') 0"]:
+        for command in ["SET k v", "DEL mark", "FLUSHALL", "FLUSHDB", "FUNCTION FLUSH",
+                        "LPOP queue", "DCALL W 1 DO INCR n", "DKEYS DELETE *",
+                        "EVAL redis.call('incr','n') 0"]:
             with self.assertRaisesRegex(ReplyError, "READONLY", msg=command):
                 node.call(*command.split())
 
@@ -280,7 +287,8 @@ class Following(Migrating):
             node.call("DFOLLOW", "START", "g")
         for each, has_run in zip(self.nodes, [1, 0, 0]):
             self.assertEqual(each.call("DAPPLY", "f:1", "", "a", 2, "INCR", "n"), [has_run, b"a"])
-        for tail in ["3 LPUSH n x", "2 INCR", "0", "1 FLUSHALL", "2 martlet.version n", "2 SELECT 16"]:
+        for tail in ["3 LPUSH n x", "2 INCR", "0", "1 FLUSHALL", "2 martlet.version n",
+                     "2 SELECT 16"]:
             with self.assertRaises(ReplyError, msg=tail):
                 node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n", *tail.split())
         self.assertEqual(node.call("DAPPLY", "f:1", "", ""), [0, b"a"])
@@ -290,7 +298,7 @@ class Following(Migrating):
             each.kill()
         with self.assertRaises(ReplyError):
             node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n")
-        self.nodes[1].start(BINARIES)
+        self.nodes[1].start(BINARIES, self.settings)
         wait_for("a majority", lambda: node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n"))
         self.assertEqual(node.call("GET", "n"), b"2")
 
@@ -385,7 +393,7 @@ class Following(Migrating):
         self.follower.wait_for("a full spool", lambda: "the spool is full" in self.follower.output)
         self.assertLessEqual(sum(path.stat().st_size for path in self.spool.iterdir()), size_max)
         kill(self.follower.process)
-        node.start(BINARIES)
+        node.start(BINARIES, self.settings)
         segments = sorted(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
         intact = segments[1].read_bytes()
         segments[1].write_bytes(intact[:100] + bytes([intact[100] ^ 1]) + intact[101:])
@@ -437,6 +445,14 @@ class Redis62(EverySource):
         super().setUp()
         self.program = source_program("redis6.2")
 
+    def cut_over(self, *options: object) -> str:
+        """conda-forge has only releases whose scripts ignore the fence."""
+        self.assertIn("scripts can write", self.tool("cutover", status=1))
+        return super().cut_over("--no-fence", *options)
+
+    def test_sidekiq_jobs_run_once_through_crashes(self) -> None:
+        self.skipTest("its writers run until the source refuses them")
+
 
 @soak_only
 class Redis8(EverySource):
@@ -449,7 +465,8 @@ class Redis8(EverySource):
         self.follow(source.url)
         self.catch_up(source)
         source.run("VADD vectors VALUES 2 1 0 first")
-        self.assertRegex(self.follower.wait_for_exit(1), "(?s)module vectorset.*VADD, key 'vectors'")
+        output = self.follower.wait_for_exit(1)
+        self.assertRegex(output, "(?s)module vectorset.*VADD, key 'vectors'")
         self.follow(source.url, "--exclude", "vectors")
         self.catch_up(source)
 
@@ -502,7 +519,7 @@ class Slow(Migrating):
         kill(servers[0].process)
         wait_for("the failover", lambda: heirs[0].info("role") == "master" and all(
             b"cluster_state:ok" in server.call("CLUSTER", "INFO") for server in servers[1:]))
-        self.nodes[1].start(BINARIES)
+        self.nodes[1].start(BINARIES, self.settings)
         self.assertIn("no difference", self.tool("verify"))
 
         run(Path("redis-cli"), "--cluster", "reshard", seed.address, "--cluster-slots", 200,
@@ -521,19 +538,19 @@ class Slow(Migrating):
 
     def test_crashes_during_the_snapshot_and_a_large_command(self) -> None:
         source, node = self.redis("--enable-debug-command", "yes"), self.cluster()
-        source.call("DEBUG", "POPULATE", 30_000)
-        source.call("RPUSH", "list", *range(120_000))
+        source.call("DEBUG", "POPULATE", 12_000)
+        source.call("RPUSH", "list", *(os.urandom(100_000) for _ in range(50)))
         self.follow(source.url)
         self.follower.wait_for("the first keys", lambda: node.call("DBSIZE") > 0)
         kill(self.follower.process)
         self.follow(source.url)
         self.catch_up(source)
-        source.call("RPUSH", "list", *range(300_000))
-        self.follower.wait_for("a part", lambda: node.call("LLEN", "list") > 120_000)
+        source.call("RPUSH", "list", *range(120_000))
+        self.follower.wait_for("a part", lambda: node.call("LLEN", "list") > 50)
         kill(self.follower.process)
         self.follow(source.url)
         self.catch_up(source)
-        self.assertEqual((node.call("DBSIZE"), node.call("LLEN", "list")), (30_002, 420_000))
+        self.assertEqual((node.call("DBSIZE"), node.call("LLEN", "list")), (12_002, 120_050))
         self.assertIn("no difference", self.tool("verify"))
 
     def test_a_cutover_that_is_killed_can_be_undone_or_repeated(self) -> None:

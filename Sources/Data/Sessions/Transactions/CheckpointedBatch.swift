@@ -38,7 +38,9 @@ struct CheckpointedBatch: TransactionBody {
         case .comparing:
             guard !replies[0].isError else { return .aborted(replies[0]) }
             let current = if case .bulk(let bytes) = replies[0] { bytes } else { [UInt8]() }
-            guard current == expected else { return .aborted(.array([.integer(0), .bulk(current)])) }
+            guard current == expected else {
+                return .aborted(.array([.integer(0), .bulk(current)]))
+            }
             stage = .running
             return run([])
         case .running: return run(replies)

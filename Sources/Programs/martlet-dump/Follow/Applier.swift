@@ -224,8 +224,6 @@ final class Applier {
         case .function(let words):
             try await drain()
             try await changeFunctions(words)
-        case .script(let words):
-            _ = try await committer.persist { try await target.client.command(words: words) }
         }
         try await add(step([], then: item.end))
     }

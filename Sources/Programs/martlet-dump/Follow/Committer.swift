@@ -66,13 +66,22 @@ struct Committer: Sendable {
         case .answered(let hasRun, let current):
             guard current == next else { throw Superseded() }
             // An earlier attempt has committed, and recovery may still be storing its writes.
-            if !hasRun { _ = try await attempt(batch.barrier, next, next) }
+            if !hasRun { try await pass(batch.barrier, at: next) }
         }
         if batch.position.phase == .stream {
             feed.update { $0.commands += batch.commandCount }
         }
         try publish(next)
         return next
+    }
+
+    private func pass(_ barrier: Batch, at checkpoint: Checkpoint) async throws {
+        guard
+            case .divided(let first, let second) = try await attempt(
+                barrier, checkpoint, checkpoint)
+        else { return }
+        try await pass(first, at: checkpoint)
+        try await pass(second, at: checkpoint)
     }
 
     private func attempt(_ batch: Batch, _ from: Checkpoint, _ to: Checkpoint) async throws

@@ -162,8 +162,8 @@ final class Cutover {
                 named.isPrimary, named["run_id"] != info["run_id"]
             {
                 throw Failure.failed(
-                    "the follower follows \(connection.address), but \(migration.source.address) is "
-                        + "a primary too: stop it, or make it a replica")
+                    "the follower follows \(connection.address), but "
+                        + "\(migration.source.address) is a primary too: make it a replica")
             }
         }
     }

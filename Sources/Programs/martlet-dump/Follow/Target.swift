@@ -16,7 +16,8 @@ struct Target: Sendable {
     private let configuration: Martlet.Configuration
 
     init(_ options: FollowOptions, _ state: SpoolState) async throws {
-        var configuration = try options.clusterConfiguration(members: state.members)
+        var configuration = try options.clusterConfiguration(
+            members: state.hasStarted ? state.members : [])
         // Whatever the cluster's defaults are, reads must see what transactions have written.
         configuration.consistency = Consistency(r: .quorum)
         let client = try Martlet(configuration)
