@@ -512,6 +512,7 @@ class Slow(Migrating):
             self.catch_up(seed)
             kill(self.follower.process)
         self.follow(servers[0].url)
+        self.catch_up(seed)
         heirs = [replica_of(servers[0]), replica_of(servers[1])]
         heirs[1].call("CLUSTER", "FAILOVER")
         wait_for("the planned failover", lambda: heirs[1].info("role") == "master")

@@ -67,9 +67,8 @@ final class Follower: Sendable {
         let resyncs = options.has("--resync")
         let known = resyncs ? [] : state.current.shards
         if !known.isEmpty, source.url.description != state.current.url { try checkSameSource() }
-        var shards = try source.discover(known: known)
         let target = try await Target(options, state.current)
-        try Preflight(source, shards, target.limits).print(asJSON: options.has("--json"))
+        var shards = try await inspectSource(known: known, target.limits)
         let members = await target.members()
         try state.update { state in
             (state.url, state.options) = (source.url.description, options.kept)
@@ -87,6 +86,22 @@ final class Follower: Sendable {
             guard try await follow(target) == .resharded else { return }
             Self.say("The slot map has changed. Once it is steady, the changed shards are copied.")
             shards = try await steadyShards()
+        }
+    }
+
+    /// Prints the first report. A migration that has begun waits for the end of an outage.
+    private func inspectSource(known: [SpoolState.Shard], _ limits: ServerLimits) async throws
+        -> [Source.Shard]
+    {
+        while true {
+            do {
+                let shards = try source.discover(known: known)
+                try Preflight(source, shards, limits).print(asJSON: options.has("--json"))
+                return shards
+            } catch let outage as SourceOutage where !known.isEmpty {
+                Self.say("Waiting for the source (\(outage)).")
+                try await Task.sleep(for: .milliseconds(2 * Self.watchMs))
+            }
         }
     }
 
