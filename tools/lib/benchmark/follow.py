@@ -6,9 +6,8 @@ import subprocess
 import time
 from typing import Any
 
-from . import proc
+from . import proc, servers
 from . import report as reports
-from . import servers
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any

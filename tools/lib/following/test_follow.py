@@ -242,7 +242,7 @@ class Following(Migrating):
             if words[0] == "follow" and "--check" not in words:
                 log = self.folder / "follower"
                 follower = spawn(self.stack, [program, *words], log)
-                wait_for(command, lambda: matches(expected + "...", log.read_text()))
+                wait_for(command, lambda a=expected, b=log: matches(a + "...", b.read_text()))
                 continue
             patience = PATIENCE if words[0] == "cutover" else []
             output = run(program, *words, *patience, status=3 if "--check" in words else 0)

@@ -96,6 +96,7 @@ ALWAYS_SHAPED = {"client|pause", "blpop", "brpop", "bzpopmin", "bzpopmax", "brpo
 
 # These end the node, or everybody's access to it, as they are meant to.
 LEFT_OUT = {"shutdown", "config|set", "config|rewrite", "debug", "failover", "replicaof", "slaveof"}
+LEFT_OUT |= {"dfollow|start"}
 # These make everybody wait by their nature: drawn once in so many.
 # So are answers of hundreds of kilobytes, and wrong passwords, which are answered late.
 RARE = {"monitor": 300, "flushall": 3000, "flushdb": 3000, "client|kill": 20, "quit": 20, "keys": 10, "auth": 300,

@@ -11,7 +11,7 @@ enum CommandShape {
         "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
         "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest", "publish", "spublish",
         "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
-        "script", "dkeys", "waitaof", "save", "bgsave", "sentinel",
+        "script", "dkeys", "waitaof", "save", "bgsave", "sentinel", "dapply", "dfollow",
     ]
 
     private static let scripts: Set<Keyword> = [
