@@ -93,15 +93,14 @@ public struct BatchQueue: Sendable {
             (commands, arguments) = (commands + 1, arguments + count)
             size = step.words.reduce(size + count * Self.argumentOverhead) { $0 + $1.count }
         }
-
-        /// Commands on one key share its lock and its write, so larger batches are cheaper. These
-        /// take a fraction of a second, which a cut-over has to wait for.
-        var isEnough: Bool { commands >= 8192 || size >= 4 << 20 }
     }
 
     /// Below a transaction's number of keys, and a command's number of arguments.
     private static let argumentCountMax = 130_000
 
+    private static let sizeGoal = 4 << 20
+
+    public var goal = BatchGoal()
     private let sizeMax: Int
     private var steps: [Batch.Step] = []
     private var load = Load()
@@ -112,7 +111,10 @@ public struct BatchQueue: Sendable {
     public init(sizeMax: Int) { self.sizeMax = sizeMax }
 
     /// Whether a batch must be taken before the next step is added.
-    public var isFull: Bool { hasBoundary && load.isEnough || exceedsLimits(load) }
+    public var isFull: Bool {
+        hasBoundary && (load.commands >= goal.count || load.size >= Self.sizeGoal)
+            || exceedsLimits(load)
+    }
 
     public var isEmpty: Bool { steps.isEmpty }
 
@@ -139,8 +141,31 @@ public struct BatchQueue: Sendable {
             if step.isBoundary { boundary = count }
         }
         let (all, end) = (steps, boundary ?? count)
-        self = BatchQueue(sizeMax: sizeMax)
+        (steps, load, hasBoundary) = ([], Load(), false)
         for step in all[end...] { add(step) }
         return Batch(all[..<end])
+    }
+}
+
+/// How many steps a batch should have.
+///
+/// Commands on one key share its lock and its write, so larger batches are cheaper. But a cut-over
+/// waits for the last batch, and a busy cluster cannot commit a large one within its timeouts.
+public struct BatchGoal: Sendable {
+    private static let counts = 32...8192
+    /// A batch may take this long, and twice as long before the goal is lowered.
+    private static let durationMs = 1000
+
+    public private(set) var count = 256
+
+    public init() {}
+
+    /// Takes the duration of an attempt to commit a batch.
+    public mutating func note(stepCount: Int, ms: Int) {
+        if ms > 2 * Self.durationMs {
+            count = max(Self.counts.lowerBound, min(count, stepCount / 2))
+        } else if ms < Self.durationMs, stepCount >= count {
+            count = min(Self.counts.upperBound, 2 * count)
+        }
     }
 }

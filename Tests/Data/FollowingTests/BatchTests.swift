@@ -34,6 +34,18 @@ import Testing
         #expect(Batch(steps("|")).halves(anywhere: true) == nil)
     }
 
+    @Test func `the goal grows with fast full batches, and shrinks with slow ones`() {
+        var goal = BatchGoal()
+        goal.note(stepCount: 10, ms: 1)
+        #expect(goal.count == 256)
+        for _ in 0..<9 { goal.note(stepCount: goal.count, ms: 100) }
+        #expect(goal.count == 8192)
+        goal.note(stepCount: 1000, ms: 20_000)
+        #expect(goal.count == 500)
+        goal.note(stepCount: 1, ms: 20_000)
+        #expect(goal.count == 32)
+    }
+
     @Test func `a hold cuts a batch at its offset`() {
         #expect([0, 2, 9].map(Batch(steps("|||")).countOfSteps) == [0, 2, 3])
     }

@@ -117,6 +117,7 @@ final class Applier {
 
     private func submit() async throws {
         try await settle()
+        queue.goal = feed.status.goal
         nextBatchTime = .now + Self.batchInterval
         feed.update { $0.arrivalMs = arrivalsMs.queued }
         arrivalsMs.queued = arrivalsMs.latest

@@ -62,7 +62,14 @@ struct Committer: Sendable {
         next.nonce = .random(in: 1 ... .max)
         switch try await attempt(batch, from, next) {
         case .divided(let first, let second):
-            return try await send(second, send(first, from, generation), generation)
+            do {
+                return try await send(second, send(first, from, generation), generation)
+            } catch is Superseded {
+                // The undivided batch may have committed after all.
+                let current = try await persist { try await target.checkpoint(of: feed.number) }
+                try await pass(batch.barrier, at: current)
+                throw Superseded()
+            }
         case .answered(let hasRun, let current):
             guard current == next else { throw Superseded() }
             // An earlier attempt has committed, and recovery may still be storing its writes.
@@ -87,18 +94,23 @@ struct Committer: Sendable {
     private func attempt(_ batch: Batch, _ from: Checkpoint, _ to: Checkpoint) async throws
         -> Attempt
     {
-        var (failures, mayHaveRun) = (0, false)
+        var failures = 0
         let arguments = batch.arguments
         return try await persist {
+            let startNs = SystemClock.monotonicNs()
+            defer {
+                let ms = Int((SystemClock.monotonicNs() - startNs) / 1_000_000)
+                feed.update { $0.goal.note(stepCount: batch.steps.count, ms: ms) }
+            }
             do {
                 let reply = try await target.apply(
                     arguments, shard: feed.number, from: from, to: to)
                 return .answered(hasRun: reply.hasRun, reply.checkpoint)
             } catch let error as ClientError where !error.isNotFollower {
                 try Task.checkCancellation()
-                (failures, mayHaveRun) = (failures + 1, mayHaveRun || error.outcome == .unknown)
+                failures += 1
                 let isRejected = !error.mayPass
-                if isRejected || failures > Self.wholeRetriesMax && !mayHaveRun,
+                if isRejected || error.code == .timedOut || failures > Self.wholeRetriesMax,
                     let (first, second) = batch.halves(anywhere: isRejected)
                 {
                     return .divided(first, second)

@@ -44,6 +44,7 @@ final class Feed: Sendable {
         var spoolSize = 0
         /// Whether the receiver has committed all that it has written, and found the spool full.
         var isWaitingForSpace = false
+        var goal = BatchGoal()
         var isReceiving = true
         var isStopped = false
         /// Why the receiver has given up.
