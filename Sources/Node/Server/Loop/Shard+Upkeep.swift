@@ -9,7 +9,7 @@ extension Shard: UpkeepHost {
 
     /// Of all partitions that this shard holds.
     var keyCount: KeyCount {
-        vnodes.count(topology.partitioning.all.filter(owns), nowMs: services.ttlClockMs)
+        vnodes.count(topology.partitioning.all.filter(owns), nowMs: services.clock.nowMs())
     }
 
     /// Of those that the node speaks for: what DBSIZE and INFO add up over the members.
@@ -18,7 +18,7 @@ extension Shard: UpkeepHost {
         let led = topology.partitioning.all.filter {
             owns($0) && clients.keyReader.leads($0) && !healing.withholds($0)
         }
-        return vnodes.count(led, nowMs: services.ttlClockMs)
+        return vnodes.count(led, nowMs: services.clock.nowMs())
     }
 
     func owns(_ partition: PartitionID) -> Bool {
