@@ -46,6 +46,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let consistentBackups = fourth
     /// `Regions` in the topology, scopes and `w=EACH`.
     public static let regions = fourth
+    /// The follower in the topology, and its checkpoints.
+    public static let following = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -99,6 +101,7 @@ extension TopologyChange {
         case .setKeyspace(_, _, _, .some, _, _): .orderedMode
         case .setDatabase: .linearizableMode
         case .setBound: .sizeBounds
+        case .startFollowing, .stopFollowing: .following
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial

@@ -52,6 +52,8 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var regions = Regions()
     /// Nil until the cluster has had a size bound, since a step cannot remove a section.
     public internal(set) var usedBounds: [SizeBound]?
+    /// Nil until the cluster has followed a Redis, and empty afterwards: see `follower`.
+    var usedFollower: [UInt8]?
 
     /// The topology of a new cluster of one.
     ///

@@ -10,6 +10,7 @@ internal import MartletEssentials
 //     3 linearizable     see Linearizable.swift
 //     4 size bounds      see SizeBound.swift
 //     5 regions          see Regions+Coding.swift
+//     6 follower         its ID (varint size and bytes), empty if there is none
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -24,6 +25,7 @@ enum TopologySection: Hashable, Sendable {
     case linearizable(Linearizable)
     case bounds([SizeBound])
     case regions(RegionsSection)
+    case follower([UInt8])
 
     private var tag: UInt8 {
         switch self {
@@ -32,6 +34,7 @@ enum TopologySection: Hashable, Sendable {
         case .linearizable: 3
         case .bounds: 4
         case .regions: 5
+        case .follower: 6
         }
     }
 
@@ -42,6 +45,7 @@ enum TopologySection: Hashable, Sendable {
         case .linearizable(let keys): keys.encode(into: &bytes)
         case .bounds(let bounds): bounds.encode(into: &bytes)
         case .regions(let section): section.encode(into: &bytes)
+        case .follower(let id): bytes.appendSized(id)
         }
     }
 
@@ -57,6 +61,7 @@ enum TopologySection: Hashable, Sendable {
         case 3: self = .linearizable(try Linearizable(from: &reader))
         case 4: self = .bounds(try [SizeBound](from: &reader))
         case 5: self = .regions(try RegionsSection(from: &reader))
+        case 6: self = .follower(try reader.readSized(max: Topology.followerSizeMax))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -92,6 +97,7 @@ extension Topology {
         let bounds: [TopologySection] = usedBounds.map { [.bounds($0)] } ?? []
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
             + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds + regionsSection
+            + followerSections
     }
 
     private var regionsSection: [TopologySection] {
@@ -113,6 +119,7 @@ extension Topology {
                     guard let index = index(of: entry.node) else { continue }
                     members[index].description.site = entry.site
                 }
+            case .follower(let id): usedFollower = id
             }
         }
     }

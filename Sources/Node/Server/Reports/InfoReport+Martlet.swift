@@ -29,6 +29,7 @@ extension InfoReport {
             ("region", topology.member(shard.number)?.region ?? ""),
             ("witness", topology.member(shard.number)?.isWitness == true ? "1" : "0"),
             ("regions", "\(topology.regions.all.count)"),
+            ("follower", String(decoding: topology.follower ?? [], as: UTF8.self)),
             ("members", "\(topology.members.count)"),
             ("members_connected", "\(total.peersConnected)"),
             ("partitions", "\(topology.partitioning.count)"),

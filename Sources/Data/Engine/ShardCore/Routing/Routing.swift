@@ -16,6 +16,7 @@ struct Routing: Sendable {
     private(set) var keyspaces: Keyspaces
     private(set) var linearizable: Linearizable
     private(set) var regions: RegionMap
+    private(set) var isFollowing: Bool
     /// Ascending.
     private(set) var members: [NodeNumber]
     /// See `Topology.departed`. Looked up and never iterated.
@@ -58,6 +59,7 @@ struct Routing: Sendable {
         featureLevel = topology.featureLevel
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
+        isFollowing = topology.isFollowing
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
@@ -206,6 +208,7 @@ struct Routing: Sendable {
         featureLevel = topology.featureLevel
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
+        isFollowing = topology.isFollowing
         (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
