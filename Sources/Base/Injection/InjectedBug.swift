@@ -324,6 +324,10 @@ public enum InjectedBug: CaseIterable, Sendable {
     case publishesOwnExpiry
     /// The home drops its own copy of an evicted key, and replicates no deletion.
     case evictsLocally
+    /// A replica does not journal the writes that it receives from a coordinator.
+    case journalsOnlyOwnWrites
+    /// Only a key's first replica journals its changes.
+    case journalsAtOneReplica
     /// A backup does not wait for transactions that are committing.
     case cutsDuringCommits
     /// Eviction takes keys that are outside its bound.

@@ -40,6 +40,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let nodeRequests = fourth
     /// `SizeBound` in the topology, its messages, and the eviction index.
     public static let sizeBounds = fourth
+    /// `ChangeStream` in the topology, the journals, and their messages.
+    public static let changeStream = fourth
     /// Backups of one instant, in chunks, and restores into a running cluster.
     public static let consistentBackups = fourth
 
@@ -92,6 +94,7 @@ extension TopologyChange {
         case .setKeyspace(_, _, _, .some, _): .orderedMode
         case .setDatabase: .linearizableMode
         case .setBound: .sizeBounds
+        case .setChangePolicy: .changeStream
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial

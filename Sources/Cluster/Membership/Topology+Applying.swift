@@ -55,6 +55,7 @@ extension Topology {
         case .setKeyspace, .unsetKeyspace: try next.take(keyspaces(after: change))
         case .setDatabase(let database, let isOn): next.set(database, isLinearizable: isOn)
         case .setBound(let update): try next.apply(update)
+        case .setChangePolicy(let policy): try next.apply(policy)
         }
         try next.reviewBounds()
         try next.noteModes(since: self)
@@ -72,6 +73,7 @@ extension Topology {
             try next.extendPlan(by: change, after: self, isStaged: isStaged)
         }
         next.removeDeparted { _ in isAtOnce }
+        next.reviewChangeStream(since: self)
         next.noteFences(since: self)
         return next
     }
@@ -161,6 +163,7 @@ extension Topology {
         var next = self
         next.epoch = epoch
         next.lose(lost)
+        next.invalidateChangeCursors()
         // What was planned for the lost is for others now.
         if goal != nil { try? next.aim(near: expectedPlacement) }
         next.fences = Array(repeating: epoch, count: fences.count)

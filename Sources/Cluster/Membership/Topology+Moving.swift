@@ -95,6 +95,7 @@ extension Topology {
         var same = next
         same.epoch = epoch
         guard same != self else { return nil }
+        next.reviewChangeStream(since: self)
         next.noteFences(since: self)
         return next
     }

@@ -19,6 +19,7 @@ extension Topology {
                 next.set(database, isLinearizable: isOn)
             }
             if case .setBound(let update) = change { try next.apply(update) }
+            if case .setChangePolicy(let policy) = change { try next.apply(policy) }
             try next.take(keyspaces(after: change))
             try next.reviewBounds()
             try next.noteModes(since: self)

@@ -51,6 +51,8 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var linearizable = Linearizable()
     /// Nil until the cluster has had a size bound, since a step cannot remove a section.
     public internal(set) var usedBounds: [SizeBound]?
+    /// Nil until the cluster has had a change policy.
+    public internal(set) var changeStream: ChangeStream?
 
     /// The topology of a new cluster of one.
     ///
@@ -91,6 +93,7 @@ public struct Topology: Hashable, Sendable {
         next.flushStamp = before.flushStamp
         next.keyspaces = before.keyspaces
         next.linearizable.change = nil
+        next.changeStream = before.changeStream?.restarted
         next.tiers.counts = next.wantedCounts
         return next
     }

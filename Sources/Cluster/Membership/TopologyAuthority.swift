@@ -491,7 +491,7 @@ public struct TopologyAuthority: Sendable {
             // Members go on holding writes: the next leader may commit it.
             endCommitting(
                 reason: "\(reason); this change may still be made", into: &effects)
-        case .flushing(let proposal, _) where proposal.change.changesUsers:
+        case .flushing(let proposal, _) where proposal.change.awaitsReachableMembers:
             effects.append(.accept(proposal.id, topology))
         case .flushing(let proposal, _):
             effects.append(
@@ -555,7 +555,7 @@ public struct TopologyAuthority: Sendable {
             effects.append(.refuse(proposal.id, reason: reason))
         case .flushing(let proposal, let deadline):
             let hasWaited = now.monotonicNs >= deadline || behind.allSatisfy(absent.contains)
-            if behind.isEmpty || proposal.change.changesUsers && hasWaited {
+            if behind.isEmpty || proposal.change.awaitsReachableMembers && hasWaited {
                 work = .idle
                 effects.append(.accept(proposal.id, topology))
             } else if now.monotonicNs >= deadline {

@@ -23,6 +23,7 @@ internal import MartletPlacement
 //     16 delete users    count (varint), names (varint size and bytes each)
 //     17 set database    its number (1), whether it is linearizable (1)
 //     18 set bound       update (see SizeBound.swift)
+//     21 change policy   policy (see ChangeStream.swift)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -46,6 +47,7 @@ extension TopologyChange {
         case deleteUsers = 16
         case setDatabase = 17
         case setBound = 18
+        case setChangePolicy = 21
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -98,6 +100,9 @@ extension TopologyChange {
         case .setBound(let update):
             bytes.append(Kind.setBound.rawValue)
             update.encode(into: &bytes)
+        case .setChangePolicy(let policy):
+            bytes.append(Kind.setChangePolicy.rawValue)
+            policy.encode(into: &bytes)
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -153,6 +158,7 @@ extension TopologyChange {
             guard let database = Database(try reader.readByte()) else { throw .invalid("database") }
             self = .setDatabase(database, isLinearizable: try reader.readByte() != 0)
         case .setBound: self = .setBound(try SizeBound.Update(from: &reader))
+        case .setChangePolicy: self = .setChangePolicy(try ChangeStream.Policy(from: &reader))
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

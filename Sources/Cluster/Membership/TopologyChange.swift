@@ -34,6 +34,8 @@ public enum TopologyChange: Hashable, Sendable {
     case setDatabase(Database, isLinearizable: Bool)
     /// A keyspace has to exist before it gets a bound.
     case setBound(SizeBound.Update)
+    /// A keyspace has to exist before it gets a policy.
+    case setChangePolicy(ChangeStream.Policy)
     /// Raises the cluster's feature level, once every member has durably committed to it.
     case finalize(FeatureLevel)
     /// Creates or replaces an ACL user, unless it has changed since the update's base.
@@ -50,18 +52,20 @@ public enum TopologyChange: Hashable, Sendable {
         switch self {
         case .split, .replicate, .setKeyspace, .unsetKeyspace: true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
-            .finalize, .setUser, .deleteUsers, .setDatabase, .setBound:
+            .finalize, .setUser, .deleteUsers, .setDatabase, .setBound, .setChangePolicy:
             false
         }
     }
 
-    var changesUsers: Bool {
+    /// Whether it succeeds once the members that are up have adopted it.
+    var awaitsReachableMembers: Bool {
         if case .setUser = self { return true }
+        if case .setChangePolicy = self { return true }
         return if case .deleteUsers = self { true } else { false }
     }
 
     /// Whether the answer waits until the members have adopted the change.
-    var awaitsAdoption: Bool { if case .flush = self { true } else { changesUsers } }
+    var awaitsAdoption: Bool { if case .flush = self { true } else { awaitsReachableMembers } }
 
     /// Whom this change gives up: they cannot be asked.
     public var forgotten: [UniqueID] {
@@ -82,7 +86,7 @@ extension Topology {
         case .setKeyspace(let prefix, _, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
-            .setBound:
+            .setBound, .setChangePolicy:
             false
         }
     }

@@ -9,6 +9,7 @@ internal import MartletEssentials
 //     2 users            see UserRecords.swift
 //     3 linearizable     see Linearizable.swift
 //     4 size bounds      see SizeBound.swift
+//     7 change stream    see ChangeStream.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -22,6 +23,7 @@ enum TopologySection: Hashable, Sendable {
     case users(UserRecords)
     case linearizable(Linearizable)
     case bounds([SizeBound])
+    case changeStream(ChangeStream)
 
     private var tag: UInt8 {
         switch self {
@@ -29,6 +31,7 @@ enum TopologySection: Hashable, Sendable {
         case .users: 2
         case .linearizable: 3
         case .bounds: 4
+        case .changeStream: 7
         }
     }
 
@@ -38,6 +41,7 @@ enum TopologySection: Hashable, Sendable {
         case .users(let users): users.encode(into: &bytes)
         case .linearizable(let keys): keys.encode(into: &bytes)
         case .bounds(let bounds): bounds.encode(into: &bytes)
+        case .changeStream(let stream): stream.encode(into: &bytes)
         }
     }
 
@@ -52,6 +56,7 @@ enum TopologySection: Hashable, Sendable {
         case 2: self = .users(try UserRecords(from: &reader))
         case 3: self = .linearizable(try Linearizable(from: &reader))
         case 4: self = .bounds(try [SizeBound](from: &reader))
+        case 7: self = .changeStream(try ChangeStream(from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -85,8 +90,9 @@ extension Topology {
     var sections: [TopologySection] {
         guard featureLevel >= .topologySections else { return [] }
         let bounds: [TopologySection] = usedBounds.map { [.bounds($0)] } ?? []
+        let changes: [TopologySection] = changeStream.map { [.changeStream($0)] } ?? []
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
-            + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds
+            + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds + changes
     }
 
     mutating func set(_ sections: [TopologySection]) {
@@ -96,6 +102,7 @@ extension Topology {
             case .users(let records): users = records
             case .linearizable(let keys): linearizable = keys
             case .bounds(let bounds): usedBounds = bounds
+            case .changeStream(let stream): changeStream = stream
             }
         }
     }

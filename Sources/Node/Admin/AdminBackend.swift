@@ -29,6 +29,7 @@ public protocol AdminBackend: Sendable {
     /// Makes `change` first, unless the update would then be refused.
     func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)
         -> KeyspaceReport
+    func setChangePolicy(_ policy: ChangeStream.Policy) throws(AdminError) -> KeyspaceReport
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)
         -> KeyspaceReport

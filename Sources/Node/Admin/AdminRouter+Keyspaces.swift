@@ -6,12 +6,20 @@ internal import MartletPlacement
 internal import MartletSettings
 
 extension AdminRouter {
-    private static let fieldNames = "n, r, w, pr, pw, dw, mode, atomicity, size_max or evict"
+    private static let fieldNames =
+        "n, r, w, pr, pw, dw, mode, atomicity, changes, size_max or evict"
 
     func answerKeyspaces(
         _ request: HTTPRequest, _ method: String
     ) throws(AdminError) -> HTTPResponse {
         guard method != "GET" else { return .json(try backend.keyspaces().json) }
+        if method == "PUT", let report = try setChanges(request) { return .json(report.json) }
+        return try changeKeyspace(request, method)
+    }
+
+    /// Makes all of a request but its change policy.
+    func changeKeyspace(_ request: HTTPRequest, _ method: String) throws(AdminError) -> HTTPResponse
+    {
         if method == "PUT", let number = request.parameter("database") {
             return try setDatabase(number, request.body)
         }
@@ -62,7 +70,8 @@ extension AdminRouter {
             mode == nil || mode == .default || mode == .mode(.linearizable)
         else {
             throw .refused(
-                "a database takes only mode=linearizable, mode=DEFAULT, size-max and evict")
+                "a database takes only mode=linearizable, mode=DEFAULT, changes, size-max and evict"
+            )
         }
         let report =
             if let update = try bound(of: .database(database), in: body) {
@@ -95,7 +104,7 @@ extension AdminRouter {
         return report
     }
 
-    private func fields(in body: [UInt8]) throws(AdminError) -> [JSON.Member] {
+    func fields(in body: [UInt8]) throws(AdminError) -> [JSON.Member] {
         do throws(JSON.ParsingError) {
             return try JSON(parsing: body).members
         } catch {
@@ -139,7 +148,7 @@ extension AdminRouter {
         var n: Keyspace.Replicas?
         var mode: Keyspace.Mode?
         var atomicity: Keyspace.Atomicity?
-        for member in members where member.name != "size_max" && member.name != "evict" {
+        for member in members where !["size_max", "evict", "changes"].contains(member.name) {
             let text = member.value.integer.map(String.init) ?? member.value.string ?? ""
             guard member.name != "n" else {
                 n = try replicas(text)

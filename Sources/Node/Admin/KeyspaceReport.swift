@@ -21,6 +21,9 @@ public struct KeyspaceReport: Sendable {
     /// Nil unless keys are entering or leaving `linearizable` mode.
     public var modeChange: Linearizable.Stage?
     public var bounds: [BoundReport] = []
+    public var changePolicies: [ChangeStream.Policy] = []
+    /// Not in the JSON.
+    public var featureLevel = FeatureLevel.highest
 
     public init(
         epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
@@ -37,14 +40,15 @@ public struct KeyspaceReport: Sendable {
     ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt", "mode"},
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
     ///                     "mode", "atomicity"}],
-    ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`]}
+    ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`],
+    ///      "changes": [{"prefix", "prefix_hex", "database", "retention_seconds"}]}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
     /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it
     /// yet. `doubt` says what reads may miss, or is null. A keyspace's `mode` may be null too.
     /// `mode_change` is `draining`, `handoff`, `comparing` or null. `atomicity` is `strict` or
-    /// null.
+    /// null. A change policy for all keys has neither a prefix nor a database.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
         return [
@@ -57,6 +61,7 @@ public struct KeyspaceReport: Sendable {
             "linearizable_databases": .array(linearizableDatabases.map { .integer($0.index) }),
             "mode_change": modeChange.map { .string($0.name) } ?? .null,
             "bounds": .array(bounds.map(\.json)),
+            "changes": .array(changePolicies.map(\.json)),
         ]
     }
 

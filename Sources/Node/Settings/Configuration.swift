@@ -79,6 +79,7 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var contextActorsMax = 0
     public internal(set) var hintBytesMax = 0
     public internal(set) var hintAgeSecondsMax = 0
+    public internal(set) var journalBytesMax = 0
     public internal(set) var antiEntropySeconds = 0
     public internal(set) var scrubSeconds = 0
     public internal(set) var purgeRestSeconds = 0

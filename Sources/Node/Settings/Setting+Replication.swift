@@ -120,6 +120,15 @@ extension Setting {
             prefer a high value: 'hint-bytes-max' limits the space.
             """),
         Setting(
+            .replication, "journal-bytes-max", \.journalBytesMax, ByteSize(1 << 16...1 << 44),
+            default: "1gb", isChangeable: true,
+            "disk space for the change stream",
+            """
+            A node journals the names of the changed keys of keyspaces that have 'changes' set.
+            Above this limit it drops the oldest entries before their retention ends, and a
+            consumer that has not read them gets RESYNC. Each shard has an equal part.
+            """),
+        Setting(
             .replication, "anti-entropy-period", \.antiEntropySeconds,
             TimeSpan(.seconds, 1...604_800), default: "300", isChangeable: true,
             "interval between Merkle tree comparisons",

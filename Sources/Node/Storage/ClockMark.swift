@@ -40,7 +40,8 @@ public struct ClockMark: Sendable {
         _ = unsafe rename(draft, path)
     }
 
-    private static var bootID: Substring {
+    /// Differs after each restart of the machine.
+    public static var bootID: Substring {
         DataDirectory.text(of: "/proc/sys/kernel/random/boot_id")[...]
     }
 

@@ -53,9 +53,14 @@ extension Cluster {
             && topology.activeMembers.count > 1
         if injected(.servesUnconfirmed) { settings.waitsForClock = false }
         settings.shards = self[index].shards
+        let states = self[index].disk.scan(
+            JournalScan.family, from: JournalKey.statesStart, to: JournalKey.statesEnd, .unlimited)
+        let journals = FoundJournals(
+            states.records, isDamaged: false, wasUnclean: self[index].wasUnclean,
+            boot: self[index].boot)
         let shards = (0..<self[index].shards).map { shard in
             settings.shard = shard
-            var plane = DataPlane(settings: settings, topology: topology)
+            var plane = DataPlane(settings: settings, topology: topology, journals: journals)
             plane.admission.waitNsMax = UInt64(options.waitMsMax) * 1_000_000
             return Process.Shard(
                 plane: plane, topology: topology, rules: rules(of: topology),
@@ -146,6 +151,7 @@ extension Cluster {
         end(index)
         if losesPower {
             self[index].clockMarkNs = nil
+            self[index].boot += 1
             let survivors = Int.random(in: 0...self[index].disk.unsynced.count, using: &random)
             let lost = self[index].disk.losePower(survivors: weather.syncMs == 0 ? 0 : survivors)
             for key in lost { observer?(.damaged(node: index, key, .powerLoss)) }

@@ -104,6 +104,7 @@ struct Governance {
     private func rollBack(_ index: Int) {
         guard let topology = cluster[index].disk.facts.topology else { return }
         cluster[index].disk.openGaps(topology)
+        cluster[index].wasFoundRolledBack = true
         for shard in 0..<cluster.shardCount(index) {
             cluster.post(.rolledBack, to: index, shard: shard)
         }

@@ -29,6 +29,10 @@ final class Machine {
     /// When its disk was last replaced by an earlier one.
     var restoredNs: UInt64?
     var wasRestored: Bool { restoredNs != nil }
+    /// Whether other members have told it that its directory is an earlier state.
+    var wasFoundRolledBack = false
+    /// Counts the machine's starts.
+    var boot: UInt64 = 1
     /// Where the common clock stood when its last process ended, while the machine runs on.
     var clockMarkNs: Int64?
     /// Whether its last process has ended without a clean stop.

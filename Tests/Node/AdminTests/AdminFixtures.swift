@@ -241,6 +241,10 @@ final class FixedBackend: AdminBackend {
         try keyspaces()
     }
 
+    func setChangePolicy(_ policy: ChangeStream.Policy) throws(AdminError) -> KeyspaceReport {
+        try keyspaces()
+    }
+
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport {
         try check()
         guard prefix == [0xFF] else { throw .refused("no keyspace has this prefix") }

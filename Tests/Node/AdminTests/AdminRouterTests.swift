@@ -156,19 +156,19 @@ import Testing
             (
                 "?prefix=a", "{}",
                 "the body must set at least one of n, r, w, pr, pw, dw, mode, atomicity, "
-                    + "size_max or evict"
+                    + "changes, size_max or evict"
             ),
             ("?prefix=a", #"{"atomicity": 1}"#, "'atomicity' must be strict, available or DEFAULT"),
             (
                 "?prefix=a", "[1]",
                 "the body must set at least one of n, r, w, pr, pw, dw, mode, atomicity, "
-                    + "size_max or evict"
+                    + "changes, size_max or evict"
             ),
             ("?prefix=a", "{", nil),
             (
                 "?prefix=a", #"{"x": 3}"#,
                 "unknown field 'x': use n, r, w, pr, pw, dw, mode, atomicity, "
-                    + "size_max or evict"
+                    + "changes, size_max or evict"
             ),
             (
                 "?prefix=a", #"{"mode": 1}"#,

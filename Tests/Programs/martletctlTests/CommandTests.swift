@@ -470,13 +470,13 @@ import Testing
             ),
             (
                 ["keyspace", "set", "a:", "x=3"],
-                "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, size-max= or evict=, "
-                    + "not 'x=3'"
+                "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, changes=, size-max= or "
+                    + "evict=, not 'x=3'"
             ),
             (
                 ["keyspace", "set", "a:", "r"],
-                "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, size-max= or evict=, "
-                    + "not 'r'"
+                "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, changes=, size-max= or "
+                    + "evict=, not 'r'"
             ),
             (["keyspace", "set", "a:", "r=1", "r=2"], "'r' is given twice"),
             (["ring", "--tables"], "unknown argument '--tables'"),

@@ -19,6 +19,7 @@ import Testing
         "truncatesTooMuch", "confirmsTooMuch", "adoptsVotersLate", "repliesBeforeSync",
         "lowersQuorumsEarly", "mergeDropsConcurrentAdds", "mergesThePast",
         "skipsTransactionOnce", "publishesOwnExpiry", "purgesHeldKeys", "evictsLocally",
+        "journalsOnlyOwnWrites",
     ])
     func `a deliberate bug is found`(name: String) throws {
         let bug = try #require(PlantedBug.all.first { $0.name == name })

@@ -76,6 +76,7 @@ enum DynamoCommands {
             complexity: "That of the command",
             summary: "Run SCAN, KEYS, RANDOMKEY or DBSIZE over all slots, also in cluster mode",
             run: .sessionAlone),
+        ChangesRequest.spec,
     ]
 
     private static let writeOptions: [Keyword] = [.w, .pw, .dw, .timeout]

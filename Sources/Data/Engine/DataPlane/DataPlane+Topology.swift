@@ -25,6 +25,7 @@ extension DataPlane {
         let former = context.routing
         let change = context.routing.adopt(topology, inFlight: coordination.replicaSets)
         adoptBounds(topology, isReset: change.isFlush || split != nil)
+        store.journals.adopt(topology, &context)
         blocking.noteRoutingChange()
         coordination.followLogs(&context)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }

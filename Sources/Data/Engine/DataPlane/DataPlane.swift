@@ -31,11 +31,15 @@ public struct DataPlane: Sendable {
     var early = EarlyMessages()
     private var prefetching = Prefetch()
 
-    public init(settings: ShardSettings, topology: Topology) {
+    public init(
+        settings: ShardSettings, topology: Topology, journals: FoundJournals = FoundJournals()
+    ) {
         context = ShardContext(settings, Routing(node: settings.node, topology))
         store = ReplicaStore(settings, topology.partitioning)
         coordination = Coordination(context)
         adoptBounds(topology, isReset: false)
+        store.journals = ShardJournals(journals)
+        store.journals.adopt(topology, &context)
     }
 
     /// Handles `event` and appends its effects, in order.
@@ -120,9 +124,14 @@ public struct DataPlane: Sendable {
         case .hintsFound(let accounts): store.hints.start(with: accounts, &context)
         case .treesFound(let trees): maintenance.start(with: trees, &store, &context)
         case .logsFound(let found): coordination.logs.restore(found, &context)
-        case .unverifiedFound(let names): maintenance.noteUnverified(names, &store, &context)
-        case .rolledBack: maintenance.noteRollback(&store, &context)
+        case .unverifiedFound(let names):
+            if !names.isEmpty { store.journals.invalidate(&context) }
+            maintenance.noteUnverified(names, &store, &context)
+        case .rolledBack:
+            store.journals.invalidate(&context)
+            maintenance.noteRollback(&store, &context)
         case .corruptionFound(let partitions, let keys):
+            if !partitions.isEmpty { store.journals.noteCorruption(&context) }
             for partition in partitions { coordination.logs.distrustStore(of: partition, &context) }
             maintenance.noteCorruption(in: partitions, keys: keys, &store, &context)
         case .maintenanceSettingsChanged(let periodNs, let scrubNs, let purgeRestNs):
@@ -130,6 +139,7 @@ public struct DataPlane: Sendable {
                 periodNs: periodNs, scrubNs: scrubNs, purgeRestNs: purgeRestNs, &context)
         case .hintLimitsChanged(let bytesMax, let ageMsMax):
             (context.settings.hintBytesMax, context.settings.hintAgeMsMax) = (bytesMax, ageMsMax)
+        case .journalLimitChanged(let bytesMax): store.journals.bytesMax = bytesMax
         case .ticked: tick()
         }
         if context.notices.pending > 0 || coordination.isTransactionDue { deliverNotices() }
@@ -165,6 +175,7 @@ public struct DataPlane: Sendable {
         blocking.tick(&store, &context)
         expireDueKeys()
         if context.bounds.isUsed { tickBounds() }
+        if store.journals.isOn { store.journals.trim(&context) }
         if let key = context.hashToSweep.take() { sweep(key) }
         deliverNotices()
         store.hints.retryLoads(&context)

@@ -98,6 +98,7 @@ public enum ShardEvent: Sendable {
     /// An admin has requested anti-entropy now.
     case compareNow(RepairChoice)
     case hintLimitsChanged(bytesMax: Int, ageMsMax: UInt64)
+    case journalLimitChanged(bytesMax: Int)
     /// Due every `tickMs`, and at `nextWakeNs`.
     case ticked
 }

@@ -33,6 +33,7 @@ struct ReplicaStore: Sendable {
     var expiryTimers = ExpiryTimers()
     var expiries = RecentExpiries()
     var accounts = BoundAccounts()
+    var journals = ShardJournals(FoundJournals())
     /// Loads that end after a repair. `finishLoad` returns the others.
     var reports = Outbox<LoadResult>()
     /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
@@ -278,6 +279,7 @@ struct ReplicaStore: Sendable {
             changes.noteChange(
                 at: position, isTombstone: new.isTombstone, context.routing.partitioning,
                 context.now)
+            if journals.isOn { journalChange(of: handle, isMerge: given != nil, &context) }
         }
         context.effects.append(.write(.put(.objects, key: name, value: record)))
         if !reportedKeys.isEmpty { reportChange(handle: handle, &context) }
@@ -467,6 +469,8 @@ struct ReplicaStore: Sendable {
         renewActor(afterLossOf: handle, &context)
         prune(handle: handle, &context)
         discardCells(handle: handle, &context)
+        // The lost record may have been newer.
+        if journals.isOn { journals.note(key, &context) }
         guard store(handle: handle, &context).isEmpty else { return handle }
         unpin(handle)
         _ = cache.evict(handle, writtenBatch: .max)
@@ -551,6 +555,7 @@ struct ReplicaStore: Sendable {
             let ownMs = withObject(handle) { $0.context.newestEpochMs(of: context.settings.node) }
             let isEmpty = !rest.containsEvent { _ in true }
             guard !isCorrupt(handle) else { return false }
+            if journals.isOn { journalChange(of: handle, isMerge: true, &context) }
             if isEmpty {
                 purge(handle: handle, &context)
             } else {
@@ -674,11 +679,12 @@ struct ReplicaStore: Sendable {
 
     // MARK: Batches
 
-    /// Adds the Merkle tree log and the timestamp high-water mark to the closing batch.
+    /// Adds the Merkle tree log, the journal and the timestamp high-water mark to the batch.
     mutating func finishBatch(
         adding add: (WriteBatch.Change) -> Void, _ context: inout ShardContext
     ) {
         logTrees(adding: add, batch: context.batches.open)
+        if journals.hasWrites { journals.finishBatch(adding: add, context) }
         if context.clock.isSound { highWaterMark.settle(context.clock, context.now) }
         let latestMs = context.clock.latestStamp(context.now).wallMs
         if let change = highWaterMark.change(covering: latestMs, context.settings) { add(change) }

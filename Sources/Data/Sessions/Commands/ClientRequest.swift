@@ -66,10 +66,13 @@ struct ClientRequest: Sendable {
             guard filter?.matches(session) == true else { return nil }
             session.close()
         case .unblock:
-            guard let blocked = session.blocked else { return nil }
-            blocked.stop(
-                with: arguments.first.map { .error(String(decoding: $0, as: UTF8.self)) }
-                    ?? .nullArray)
+            let error = arguments.first.map { Reply.error(String(decoding: $0, as: UTF8.self)) }
+            if let read = session.changeRead, read.isWaiting {
+                read.unblock(error: error)
+            } else {
+                guard let blocked = session.blocked else { return nil }
+                blocked.stop(with: error ?? .nullArray)
+            }
         case .attach:
             if isRemote { session.isRemoteRedirectTarget = true }
             return .array([session.desk.index, session.index].map { .integer(Int64($0)) })

@@ -6,7 +6,7 @@ internal import MartletRESP
 public import MartletRecords
 
 extension ClientSession {
-    public var isBlocked: Bool { blocked?.hasWaited == true }
+    public var isBlocked: Bool { blocked?.hasWaited == true || changeRead?.isWaiting == true }
     /// The keys that it waits for, and whether their deletion would end the wait.
     public var awaitedKeys: (keys: [ObjectKey], needsKey: Bool) {
         guard let blocked else { return ([], false) }

@@ -37,6 +37,7 @@ struct ScanCommands: CommandHandler {
         .randomKey: { $0.run(.randomKey, $1, $0.desk.slotMap()) },
         .dbSize: { $0.run(.dbSize, $1, $0.desk.slotMap()) },
         .dynamoGlobal: { $0.runGlobally(Array($1.dropFirst())) },
+        .dynamoChanges: { ChangeRead.begin($1, for: $0.session) },
     ]
 
     /// Cluster clients fetch the slot map again after an error with this code.

@@ -35,7 +35,7 @@ extension ClientSession {
         if isWindowFull { return .unreadReplies }
         if !pending.isEmpty {
             if pending.hasBarrier || state.isAwaitingReplies {
-                return blocked?.hasWaited == true && input.parser.unreadSize < Self.blockedInputMax
+                return isBlocked && input.parser.unreadSize < Self.blockedInputMax
                     ? .blocked : .barrier
             }
             let count = pending.count

@@ -86,8 +86,8 @@ extension ClientSession {
     public static func refusalBySize(of arguments: [[UInt8]], _ id: CommandID) -> Reply? {
         // Each may cost as much as a small command. Some are given another command, or have a bound
         // of their own.
-        guard ![.commandGetKeys, .commandGetKeysAndFlags, .watch].contains(id), !id.runsScript,
-            CommandTable.spec(id).channels == nil
+        guard ![.commandGetKeys, .commandGetKeysAndFlags, .watch, .dynamoChanges].contains(id),
+            !id.runsScript, CommandTable.spec(id).channels == nil
         else { return nil }
         guard arguments.count <= argumentsMax else {
             return .error("ERR this command takes at most \(argumentsMax - 1) arguments")

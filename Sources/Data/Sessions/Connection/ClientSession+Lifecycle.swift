@@ -10,7 +10,7 @@ extension ClientSession {
     /// Answers the commands in flight, and then closes.
     func closeWhenAnswered(_ reason: SessionState.CloseReason = .normal) {
         // A client that waits cannot be told from one that has gone, and must take no element.
-        guard blocked == nil else { return close() }
+        guard blocked == nil, !isBlocked else { return close() }
         transition(.closeRequested(reason))
         if pending.isEmpty { finish() }
     }
@@ -55,6 +55,7 @@ extension ClientSession {
     private func releaseResources() {
         input.parser = RequestParser()
         blocked?.abandon()
+        changeRead = nil
         unsubscribeAll()
         endTracking()
         for progress in pending.plans where progress.plan.writesBlindly {

@@ -47,6 +47,8 @@ public final class ClientSession {
     var tracking: SessionTracking?
     /// The last of the pending commands, if that may wait for an element.
     var blocked: BlockedCommand?
+    /// The `DCHANGES` that is in flight.
+    var changeRead: ChangeRead?
     /// Plans that are being finished although the client has gone.
     var orphanedPlans: [PendingReplies.PlanProgress] = []
 

@@ -5,6 +5,7 @@ public import MartletJobs
 public import MartletMembership
 public import MartletPeerProtocol
 public import MartletRESP
+public import MartletRecords
 
 /// The effects of a loop's sessions, and what they read of its shard. The server and the simulator
 /// each implement it. Confined to its loop.
@@ -36,6 +37,10 @@ public protocol ClientHost: AnyObject {
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void)
     /// Reads a page of this node's own records, on a worker.
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
+    /// Those of this loop's shard; nil while they cannot be read.
+    var journalExtents: [JournalExtent]? { get }
+    /// Reads journals of any shard, on a worker. `done` runs on any thread.
+    func scan(_ scans: [JournalScan], done: @escaping @Sendable ([ScanOutcome]) -> Void)
     /// Passes the request to this loop's shard, and runs the resulting work on a worker.
     func serve(_ request: ReplySourceRequest, done: @escaping @Sendable (Reply) -> Void)
     /// Counts the keys of the partitions that this node leads.

@@ -28,6 +28,8 @@ extension ClientDesk {
             serve(request, done: done)
         } else if let request = CutRequest(words: words) {
             request.serve(on: self, done: done)
+        } else if let request = JournalRequest(words: words) {
+            request.serve(on: self, done: done)
         } else if let renewal = LeaseRenewal(words: words) {
             renewal.apply(on: self.node)
             done(.ok)

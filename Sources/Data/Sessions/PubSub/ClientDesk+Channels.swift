@@ -55,7 +55,8 @@ extension ClientSession {
 
     /// As in Redis, a client gets its own message after the reply of the command that sent it.
     fileprivate func deliver(_ message: Reply) {
-        let isBusy = transaction.execution != nil || !pending.isEmpty && blocked == nil
+        let isBusy =
+            transaction.execution != nil || !pending.isEmpty && blocked == nil && !isBlocked
         if isBusy, options.encoder.version == .three, heldMessages.count < Self.heldMessagesMax,
             message.memorySize <= SessionOutput.batchBytesMax
         {

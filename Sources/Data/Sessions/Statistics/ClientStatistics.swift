@@ -11,6 +11,9 @@ public final class ClientStatistics {
     /// Transactions that have begun to commit, and the groups that they were in.
     public var transactions: UInt64 = 0
     public var transactionGroups: UInt64 = 0
+    /// Keys that `DCHANGES` has returned, and its `RESYNC` errors.
+    public internal(set) var reportedChanges = 0
+    public internal(set) var resyncs = 0
     /// Commands answered in the last whole second.
     public private(set) var commandsPerSecond: UInt64 = 0
     private var commandsBefore: UInt64 = 0

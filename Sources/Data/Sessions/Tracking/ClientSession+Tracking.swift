@@ -102,7 +102,7 @@ extension ClientSession {
     func releaseInvalidations(isOverdue: Bool = false) {
         guard let tracking, transaction.execution == nil else { return }
         // A blocking command may wait forever, and nothing of its reply is cached.
-        let isBlocked = blocked != nil && pending.count == 1
+        let isBlocked = (blocked != nil || changeRead != nil) && pending.count == 1
         let oldest = pending.oldestSequence
         let messages = Self.messages(
             of: tracking.release { held in

@@ -87,7 +87,7 @@ final class Shard {
         index: Int, loop: EventLoop, services: NodeServices, number: NodeNumber,
         topology: Topology, settings: ShardSettings, hints: [HintAccountRecord],
         trees: FoundTrees, logs: LogRecords, intents: [IntentRecord], gaps: [PartitionName],
-        holdsWrites: Bool
+        journals: FoundJournals, holdsWrites: Bool
     ) {
         self.index = index
         self.loop = loop
@@ -97,7 +97,7 @@ final class Shard {
         mail = OutgoingMail(services.mailboxes)
         configuration = services.configuration.current
         rules = configuration.rules(topology)
-        dataPlane = DataPlane(settings: settings, topology: topology)
+        dataPlane = DataPlane(settings: settings, topology: topology, journals: journals)
         isCommittingAlways = settings.acknowledgesDurable
         verification = VerificationWatch(services, node: number, isFirst: index == 0)
         loop.passEnded = { [unowned self] in endPass() }
@@ -134,6 +134,7 @@ final class Shard {
                 sizeMax: configuration.collectionBytesMax, replySizeMax: configuration.replyBytesMax
             ))
         apply(.requestTimeoutChanged(ms: UInt32(clamping: configuration.requestTimeoutMs)))
+        apply(.journalLimitChanged(bytesMax: configuration.journalBytesMax / services.shardCount))
         control?.configure(configuration)
         apply(
             .hintLimitsChanged(

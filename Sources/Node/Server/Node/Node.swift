@@ -198,6 +198,7 @@ public final class Node {
     private func startShards(_ past: DirectoryHistory, grown: Topology?) throws(StartFailure) {
         let hints: [HintAccountRecord]
         let trees: FoundTrees
+        let journals: FoundJournals
         let gaps: [PartitionName]
         let foundLogs: LogRecords?
         let foundIntents: [IntentRecord?]
@@ -211,6 +212,7 @@ public final class Node {
             foundIntents = try facts.intents()
             try facts.dropUnfinishedCopies()
             hints = try HintReading.accounts(in: storage, topology.partitioning)
+            journals = try FoundJournals(reading: storage, wasUnclean: past.wasUnclean)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,
                 scaleMax: treeScaleMax)
@@ -260,7 +262,7 @@ public final class Node {
                         let shard = Shard(
                             index: index, loop: host.loop, services: services, number: number,
                             topology: topology, settings: settings, hints: own, trees: trees,
-                            logs: logs, intents: intents, gaps: ownGaps,
+                            logs: logs, intents: intents, gaps: ownGaps, journals: journals,
                             holdsWrites: promise?.isOpen(at: topology) ?? false)
                         if index == 0 {
                             shard.control = ControlShell(

@@ -135,6 +135,10 @@ final class StartingNode: AdminBackend {
         throw refusal
     }
 
+    func setChangePolicy(_ policy: ChangeStream.Policy) throws(AdminError) -> KeyspaceReport {
+        throw refusal
+    }
+
     func unsetKeyspace(prefix: [UInt8]) throws(AdminError) -> KeyspaceReport { throw refusal }
 
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)

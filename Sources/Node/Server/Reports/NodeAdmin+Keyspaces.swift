@@ -19,6 +19,8 @@ extension NodeAdmin {
         report.mode = configuration.consistencyMode
         report.linearizableDatabases = topology.linearizable.databases
         report.modeChange = topology.linearizable.change?.stage
+        report.changePolicies = topology.changeStream?.policies ?? []
+        report.featureLevel = topology.featureLevel
         return report
     }
 
@@ -51,6 +53,10 @@ extension NodeAdmin {
         }
         if let first { _ = try change(first) }
         return try change(.setBound(update))
+    }
+
+    func setChangePolicy(_ policy: ChangeStream.Policy) throws(AdminError) -> KeyspaceReport {
+        try change(.setChangePolicy(policy))
     }
 
     func setKeyspace(

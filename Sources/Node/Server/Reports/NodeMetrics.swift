@@ -36,6 +36,7 @@ struct NodeMetrics {
         process + clients + commands + engine + waiting + hints + members + consensus + peers
             + detector + log + repair + tombstones + OverloadMetrics(readings, total: total).all
             + total.loop.metrics + StorageMetrics(services).all + Metric.ofBounds(readings)
+            + Metric.ofChanges(readings)
             + backups
     }
 

@@ -22,6 +22,8 @@ struct ShardReading: Sendable {
     let repair: [RepairStatistics]
     let purge: PurgeStatistics
     let bounds: [BoundStatistics]
+    let journals: (bytes: Int, entries: Int)
+    let changeReads: (keys: Int, resyncs: Int)
 
     init(_ shard: Shard) {
         figures = ShardFigures(shard)
@@ -36,6 +38,8 @@ struct ShardReading: Sendable {
         repair = shard.dataPlane.maintenanceStatus.repairStatistics
         purge = shard.dataPlane.maintenanceStatus.purgeStatistics
         bounds = shard.dataPlane.boundStatistics
+        journals = shard.dataPlane.journalUsage
+        changeReads = (shard.clients.statistics.reportedChanges, shard.clients.statistics.resyncs)
         detector = shard.control?.detector.report
     }
 }

@@ -9,7 +9,8 @@ extension Subcommand {
             keyspace list                      Prints all keyspaces, and the usage of size bounds.
             keyspace set PREFIX NAME=VALUE...  Creates a keyspace, or changes the named values.
             keyspace unset PREFIX              Removes a keyspace. No key is deleted.
-            keyspace database N NAME=VALUE...  Sets size-max, evict, or mode=linearizable|DEFAULT.
+            keyspace database N NAME=VALUE...  Sets size-max, evict, changes, or
+                                               mode=linearizable|DEFAULT.
 
             A keyspace sets the quorums of all keys with its prefix: r and w, the replicas that must
             answer a read or store a write; pr and pw, how many of those must be primaries; dw, how
@@ -34,7 +35,12 @@ extension Subcommand {
             With evict=lru the least recently used keys are deleted to keep it. With evict=none (the
             default) it is a quota: above it, writes that add data get an OOM error.
 
+            changes journals the names of changed keys for DCHANGES, and says for how long, as in
+            90s, 30m, 24h or 7d; none turns that off. It includes nested keyspaces, and the empty
+            prefix '' turns it on for all keys.
+
               martletctl keyspace set cache: size-max=10gb evict=lru
+              martletctl keyspace set user: changes=24h
               martletctl keyspace set lock: mode=linearizable
               martletctl keyspace set metrics: mode=available
               martletctl keyspace set cache: n=2 r=1 w=1
@@ -70,7 +76,7 @@ private enum KeyspaceText {
         let keyspaces = report["keyspaces"]?.elements ?? []
         let rest =
             text(ofSettings: report["settings"]) + databases(report) + modeChange(report)
-            + bounds(report)
+            + bounds(report) + ChangePolicyText.table(report)
         guard !keyspaces.isEmpty else { return "No keyspaces: all keys use " + rest }
         var table = Table([("prefix", .left)] + names.map { ($0, .right) })
         for keyspace in keyspaces {
@@ -128,11 +134,12 @@ private enum KeyspaceText {
         for word in words {
             let sides = word.split(
                 separator: "=", maxSplits: 1, omittingEmptySubsequences: false)
-            guard sides.count == 2, (names + ["size-max", "evict"]).contains(String(sides[0]))
+            guard sides.count == 2,
+                (names + ["changes", "size-max", "evict"]).contains(String(sides[0]))
             else {
                 throw .usage(
-                    "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, size-max= or evict=, "
-                        + "not '\(word)'")
+                    "expected n=, r=, w=, pr=, pw=, dw=, mode=, atomicity=, changes=, size-max= or "
+                        + "evict=, not '\(word)'")
             }
             let name = sides[0] == "size-max" ? "size_max" : String(sides[0])
             guard !members.contains(where: { $0.name == name }) else {
@@ -148,11 +155,15 @@ private enum KeyspaceText {
     ) throws(Failure) -> String {
         let body = try invocation.client.send("PUT", path(prefix), body: values(words))
         return try invocation.show(body) { report in
+            guard !prefix.isEmpty else {
+                return "All keys: \(ChangePolicyText.value(in: report) ?? "changes = none")\n"
+            }
             let keyspace = report["keyspaces"]?.elements.first { $0["prefix"]?.string == prefix }
             var set = names.compactMap { name in
                 text(keyspace?[name]).map { "\(name) = \($0)" }
             }
             set += bound("prefix", .string(prefix), in: report)
+            set += [ChangePolicyText.value(prefix: .string(prefix), in: report)].compactMap(\.self)
             return "Keyspace '\(Table.printable(prefix))': "
                 + (set.isEmpty ? "all values" : set.joined(separator: ", ") + "; other values")
                 + " follow each node's settings\n"
@@ -191,7 +202,11 @@ private enum KeyspaceText {
         return try invocation.show(body) { report in
             guard words.allSatisfy({ $0.hasPrefix("mode=") }) else {
                 let set = bound("database", .integer(Int(number) ?? 0), in: report)
-                let text = set.isEmpty ? "no size bound" : set.joined(separator: ", ")
+                let changes = ChangePolicyText.value(
+                    database: .integer(Int(number) ?? 0), in: report)
+                let text =
+                    (set.isEmpty ? "no size bound" : set.joined(separator: ", "))
+                    + (changes.map { ", " + $0 } ?? "")
                 return "Database \(number): \(text)\n" + databases(report) + modeChange(report)
             }
             return

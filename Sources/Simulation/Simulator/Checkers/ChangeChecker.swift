@@ -63,7 +63,8 @@ final class ChangeChecker: Checker {
                 guard !keyspaces.contains(where: { $0.1.show(change) }) else { continue }
                 scene.fail(self, "this was accepted and is in no topology: \(change)")
             case .join, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer, .split,
-                .replicate, .finalize, .setUser, .deleteUsers, .setDatabase, .setBound:
+                .replicate, .finalize, .setUser, .deleteUsers, .setDatabase, .setBound,
+                .setChangePolicy:
                 break
             }
         }

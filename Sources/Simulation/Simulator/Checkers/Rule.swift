@@ -61,6 +61,7 @@ enum Rule: String, CaseIterable, Sendable {
     case evictedKeysStayAway = "evicted keys stay away"
     case onlyCachesEvict = "only caches evict"
     case sizeBoundsHold = "size bounds hold"
+    case changesReported = "changes reported"
     case strictlySerializable = "strictly serializable"
 
     // Checked by the run itself: malformed messages and records, and time limits after the faults.

@@ -185,6 +185,18 @@ final class SessionHost: ClientHost {
         loop.after(ms: 1) { done(work()) }
     }
 
+    var journalExtents: [JournalExtent]? { state.plane.journalExtents }
+
+    func scan(_ scans: [JournalScan], done: @escaping @Sendable ([ScanOutcome]) -> Void) {
+        loop.after(ms: 1) { [self] in
+            let found = scans.map {
+                cluster[place.node].disk.scan(
+                    JournalScan.family, from: $0.start, to: $0.end, $0.limits)
+            }
+            done(found.map { .chunk($0.records, next: $0.next) })
+        }
+    }
+
     func compute(_ work: @escaping @Sendable () -> Void) { loop.after(ms: 1) { work() } }
 
     func countHeld(_ done: @escaping (KeyCount) -> Void) {

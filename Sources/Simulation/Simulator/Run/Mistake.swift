@@ -106,6 +106,8 @@ enum Mistake: Sendable {
         static let lateSyncs = Needs(rawValue: 1 << 38)
         /// Transactions on strict keys under faults.
         static let atomicity = Needs(rawValue: 1 << 50)
+        /// A consumer of the change stream.
+        static let changes = Needs(rawValue: 1 << 55)
         static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
 
         /// Which of the quorums that a plan chooses from; nil for any.
@@ -140,6 +142,7 @@ enum Mistake: Sendable {
         case .publishesOwnExpiry, .purgesHeldKeys: [.leases]
         case .evictsLocally, .evictsOtherKeys: [.caches]
         case .skipsTransactionOnce: [.strings, .sets]
+        case .journalsOnlyOwnWrites, .journalsAtOneReplica: [.registers, .sets]
         default: nil
         }
     }
@@ -168,6 +171,9 @@ enum Mistake: Sendable {
             .storesRefusedWrites, .publishesOwnExpiry, .evictsLocally, .evictsOtherKeys:
             [.focus, .sessions]
         case .purgesHeldKeys: [.focus, .sessions, .quickPurges]
+        // A fallback node journals nothing, so a write that it coordinates is never reported.
+        case .journalsOnlyOwnWrites: [.focus, .sessions, .changes, .spareNodes, .oneReplica]
+        case .journalsAtOneReplica: [.focus, .sessions, .changes, .lateSyncs]
         case .checksBeforeSync: [.focus, .quorums, .durability]
         case .repliesBeforeSync: [.oneReplica, .durability]
         case .takesWrittenForDurable: .durability
@@ -229,6 +235,8 @@ enum Mistake: Sendable {
         case .standInGoesOn, .removalBeatsUnseenAdd: [.isolation]
         case .standInReusesActors: [.isolation, .split, .crash]
         case .takesTwice: [.duplication]
+        case .journalsOnlyOwnWrites: [.isolation, .crash]
+        case .journalsAtOneReplica: [.delay, .loss]
         case .acknowledgesUnsynced, .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly,
             .commitsWithoutDecision, .retiresActorsEarly:
             [.blackout]

@@ -28,6 +28,16 @@ extension Plan {
         }
     }
 
+    /// From a generator of its own. Runs with other injected bugs keep their recorded seeds.
+    mutating func drawConsumer(_ mistake: Mistake) {
+        var apart = SeededRandom(seed: options.seed ^ 0x6368_616E_6765_73)
+        if case .none = mistake, options.featureLevel >= .changeStream {
+            workloads?.followsChanges = apart.oneIn(2)
+            workloads?.mayTrimChanges = true
+        }
+        if mistake.needs.contains(.changes) { workloads?.followsChanges = true }
+    }
+
     private mutating func addWorkloads(_ random: inout SeededRandom) {
         workloads = SessionPlan(&random)
         workloads?.isStrict = options.featureLevel >= .intents && random.oneIn(2)

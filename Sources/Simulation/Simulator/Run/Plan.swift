@@ -79,6 +79,7 @@ struct Plan {
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }
+        drawConsumer(mistake)
         if hasCollections { options.featureLevel = .highest }
         pipelines?.usesSeveralKeys = options.mode == .available
     }

@@ -68,6 +68,7 @@ extension PlantedBug {
         case .cutsDuringCommits: [.backupsWhole]
         case .evictsLocally: [.evictedKeysStayAway]
         case .evictsOtherKeys: [.onlyCachesEvict]
+        case .journalsOnlyOwnWrites, .journalsAtOneReplica: [.changesReported]
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
             [.transactionsAtomic]
         case .leavesOutOfTurn: [.inTheirTurn]

@@ -296,6 +296,8 @@ public struct PlantedBug: Sendable {
         case .cutsDuringCommits: ("a backup does not wait for commits", 300)
         case .evictsLocally: ("an eviction is not replicated", 100)
         case .evictsOtherKeys: ("keys of a nested keyspace are evicted", 100)
+        case .journalsOnlyOwnWrites: ("only the coordinator journals a write", 1000)
+        case .journalsAtOneReplica: ("only the first replica journals a change", 1000)
         case .purgesHeldKeys: ("a key is purged while a script holds it", 1000)
         case .tearsAfterRestart: ("intents are not loaded after a crash", 1000)
         case .dropsIntents: ("an intent is dropped without its decision", 1000)

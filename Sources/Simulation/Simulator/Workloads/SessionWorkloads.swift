@@ -19,6 +19,9 @@ struct SessionPlan {
     var hasFastJobs = false
     /// Whether the ordered keys have `atomicity=strict`.
     var isStrict = false
+    /// Whether a `ChangeConsumer` follows the keys, and whether its retention may be short.
+    var followsChanges = false
+    var mayTrimChanges = false
 
     init(_ random: inout SeededRandom) {
         features = Array(
@@ -43,6 +46,7 @@ final class SessionWorkloads {
     private let routines: [(feature: Feature, routine: any Routine)]
     /// Nil in runs that hold calls to time limits, and in half of the others.
     private let backups: ClusterBackups?
+    private let consumer: ChangeConsumer?
     private(set) var groups: [KeyGroup] = []
     /// Few at a time, so that calls meet.
     private var current: [KeyGroup?] = [nil, nil]
@@ -51,6 +55,9 @@ final class SessionWorkloads {
     init(_ scene: Scene, _ plan: SessionPlan, seed: UInt64) {
         (self.scene, self.plan, random) = (scene, plan, SeededRandom(seed: seed))
         backups = plan.isRoomy || seed % 2 == 0 ? nil : ClusterBackups(scene.cluster, seed: ~seed)
+        consumer =
+            plan.followsChanges
+            ? ChangeConsumer(scene, seed: seed &* 7, mayTrim: plan.mayTrimChanges) : nil
         clients = (0..<plan.clients).map { _ in SessionClient(scene) }
         readers = CommitReaders(scene)
         let all: [(feature: Feature, routine: any Routine)] = [
@@ -77,6 +84,7 @@ final class SessionWorkloads {
             }
             if !isReady { scene.fail(.everythingWorksAgain, "no keyspace becomes \(mode)") }
         }
+        consumer?.setUp()
         guard cluster.options.featureLevel >= .sizeBounds else { return }
         for case (_, let caches as Caches) in routines
         where !wait(until: { caches.create(&random) }) {
@@ -92,6 +100,7 @@ final class SessionWorkloads {
             routine.step(nowNs: cluster.timeNs, &random) { addGroup(feature, &$0) }
         }
         backups?.step()
+        consumer?.step()
         readers.step(groups)
         if plan.changesModes, !mayDisconnect, random.oneIn(40) { changeMode(&random) }
         for client in clients {
@@ -215,6 +224,7 @@ final class SessionWorkloads {
                 group.contents.append(reply.strings)
             }
         }
+        consumer?.check(groups)
     }
 
     func check(with checker: inout GroupChecker) {
@@ -223,6 +233,7 @@ final class SessionWorkloads {
             for backup in backups?.all ?? [] { checker.check(backup, group) }
         }
         for (_, routine) in routines { routine.check(with: &checker) }
+        if let consumer { checker.cases.add(Rule.changesReported.rawValue, consumer.comparedCount) }
     }
 
     private func wait(stepMs: UInt64 = 50, until condition: () -> Bool) -> Bool {

@@ -139,6 +139,10 @@ final class SessionHarness: ClientHost {
     func submit(_ request: consuming Request) { requests.append(request) }
     func intents(of id: TransactionID) -> [TransactionDecision.Write] { storedIntents }
     var cutState = CutState()
+    var journalExtents: [JournalExtent]?
+    func scan(_ scans: [JournalScan], done: @escaping @Sendable ([ScanOutcome]) -> Void) {
+        done(scans.map { _ in .overloaded })
+    }
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) { done(.ok) }
     func submit(_ request: WaitRequest) { waitRequests.append(request) }
     func apply(_ event: consuming ShardEvent) { events.append(event) }
