@@ -91,6 +91,8 @@ extension ClientError.Code {
     public static let wrongType = Self(rawValue: "WRONGTYPE")
     /// No node has the script with that SHA-1.
     public static let noScript = Self(rawValue: "NOSCRIPT")
+    /// The change stream may have missed a change since the cursor: take a new one, and scan.
+    public static let resync = Self(rawValue: "RESYNC")
     /// The command, or one of its arguments, is wrong.
     public static let invalid = Self(rawValue: "ERR")
 

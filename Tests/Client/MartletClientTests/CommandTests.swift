@@ -28,6 +28,8 @@ import Testing
             "aggregate", "mapreduce", "delete", "expire", "jobs", "status", "cancel", "hot",
         ]
         names.formUnion(jobs.map { "dkeys|" + $0 })
+        // See `ChangesTests`.
+        names.insert("dchanges")
         for item in CommandCase.all { names.insert(try await item.spec().name) }
         for words in CommandCase.all.map({ $0.words.split(separator: " ") })
         where words[0] == "DGLOBAL" { names.insert(words[1].lowercased()) }
@@ -110,8 +112,9 @@ import Testing
                 spec.categories.contains(.connection) || spec.group == .transactions
                 || spec.id == .monitor || spec.id.changesSubscriptions
                 || spec.flags.contains(.blocking)
-            let isHarmless = ["ping", "echo", "wait", "waitaof", "sentinel", "xread", "xreadgroup"]
-                .contains(spec.name)
+            let isHarmless = [
+                "ping", "echo", "wait", "waitaof", "sentinel", "xread", "xreadgroup", "dchanges",
+            ].contains(spec.name)
             let recorder = Recorder([.ok])
             let client = Martlet(carrier: recorder)
             if isOfConnection, !isHarmless {

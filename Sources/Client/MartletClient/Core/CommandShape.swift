@@ -11,7 +11,7 @@ enum CommandShape {
         "readonly", "readwrite", "reset", "ringwatch", "role", "scan", "select", "shutdown",
         "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest", "publish", "spublish",
         "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
-        "script", "dkeys", "waitaof", "save", "bgsave", "sentinel",
+        "script", "dkeys", "dchanges", "waitaof", "save", "bgsave", "sentinel",
     ]
 
     private static let scripts: Set<Keyword> = [
@@ -112,7 +112,12 @@ enum CommandShape {
             throw ClientError(.misuse, "there is no command", .notDone)
         }
         let isStreamRead = Keyword(name) == "xread" || Keyword(name) == "xreadgroup"
-        guard !blocking.contains(Keyword(name)), !(isStreamRead && streamRead(words).blocks) else {
+        let awaitsChanges =
+            Keyword(name) == "dchanges"
+            && stride(from: 2, to: words.count, by: 2).contains { Keyword(words[$0]) == "block" }
+        guard !blocking.contains(Keyword(name)), !(isStreamRead && streamRead(words).blocks),
+            !awaitsChanges
+        else {
             let shown = String(decoding: name, as: UTF8.self)
             throw ClientError(
                 .misuse, "\(shown) would block a connection that others use: call its function",
