@@ -316,7 +316,7 @@ let package = Package(
             "martlet-dump",
             [
                 "AccessControl", "CZlib", "Commands", "Essentials", "Hashing", "MartletBuild",
-                "MartletClient",
+                "HashSlots", "MartletClient",
                 "Objects", "Platform", "RDB", "RESP",
             ]),
         program(

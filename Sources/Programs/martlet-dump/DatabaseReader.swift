@@ -79,6 +79,25 @@ struct DatabaseReader: Sendable {
         if let failure { throw failure }
     }
 
+    /// Reads those of the keys that exist, a few megabytes at a time.
+    func read(
+        _ names: [Key], take: ([DumpedKey]) async throws -> Void,
+        takeLarge: (LargeKey) async throws -> Void
+    ) async throws {
+        var page = try await divide(names)
+        while !page.unreadGroups.isEmpty {
+            try await readNextGroup(of: &page)
+            try await take(page.keys)
+        }
+        for name in page.large {
+            if let key = try await CollectionReader(client: client, key: name).read() {
+                try await takeLarge(key)
+            } else if let key = try await readWhole(name) {
+                try await take([key])
+            }
+        }
+    }
+
     /// Further groups are read in turn, which bounds the memory.
     private func readFirstGroup(of names: [Key]) async throws -> Page {
         var page = try await divide(names)
@@ -86,7 +105,7 @@ struct DatabaseReader: Sendable {
         return page
     }
 
-    private func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
+    func scan(from cursor: [UInt8]) async throws -> (next: [UInt8], [Key]) {
         // Not in a pipeline: only a single `SCAN` covers the whole cluster in cluster mode.
         let response = try await client.insist {
             try await client.command(

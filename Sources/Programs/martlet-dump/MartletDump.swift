@@ -37,6 +37,9 @@ typealias Failure = CommandLineTool.Failure
             let isWhole = try await UserImport(options.path).run(
                 configuration(options), wantsJSON: options.wantsJSON)
             exit(isWhole ? 0 : partialStatus)
+        case .mirror:
+            let isWhole = try await RedisMirror(configuration(options), options).run()
+            exit(isWhole ? 0 : partialStatus)
         case .export:
             let work = try await Export(
                 databases: Databases(configuration(options)), options: options)

@@ -3,7 +3,7 @@ internal import MartletRDB
 
 struct Options {
     enum Action: String {
-        case export, `import`, list
+        case export, `import`, list, mirror
         case importUsers = "import-users"
     }
 
@@ -11,6 +11,7 @@ struct Options {
         Usage: martlet-dump export [OPTION]... FILE
                martlet-dump import [OPTION]... FILE
                martlet-dump list FILE
+               martlet-dump mirror [OPTION]... URL
                martlet-dump import-users [OPTION]... FILE
 
         'export' writes the keys of a running cluster to FILE, each with its siblings, causal
@@ -57,6 +58,8 @@ struct Options {
         \(ToolTLSOptions.help(column: 20))
           --help, --version
 
+        \(MirrorOptions.help)
+
         A password is taken from MARTLET_PASSWORD or MARTLET_PASSWORD_FILE. For a copy of a whole
         cluster 'martletctl backup' is faster, and keeps all contexts.
 
@@ -80,6 +83,7 @@ struct Options {
     private(set) var resumes = false
     private(set) var wantsJSON = false
     private(set) var tls = ToolTLSOptions()
+    private(set) var mirror = MirrorOptions()
 
     var isStream: Bool { path == SequentialFile.standardPath }
 
@@ -115,6 +119,7 @@ struct Options {
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
                 formatOptions[word] = value
             case _ where word.hasPrefix("--"):
+                if try mirror.take(word, &rest) { continue }
                 guard let option = ToolTLSOptions.named(word) else {
                     throw .usage("unknown option '\(word)'")
                 }
@@ -126,6 +131,7 @@ struct Options {
             }
         }
         guard words.count == 2, let action = Action(rawValue: words[0]) else {
+            if words.first == "mirror" { throw .usage("'mirror' needs one URL") }
             throw .usage("expected 'export', 'import', 'import-users' or 'list', and a file")
         }
         self.action = action
@@ -133,7 +139,12 @@ struct Options {
         try tls.complete(from: ProgramEnvironment.all)
         if nodes.isEmpty { nodes = ["127.0.0.1:7379"] }
         if resumes, isStream { throw .usage("'--resume' needs a file") }
-        if pattern != "*", action != .export { throw .usage("'--match' requires 'export'") }
+        if pattern != "*", action != .export, action != .mirror {
+            throw .usage("'--match' requires 'export' or 'mirror'")
+        }
+        if mirror != MirrorOptions(), action != .mirror {
+            throw .usage("'--state', '--once' and the '--target-' options require 'mirror'")
+        }
         try parseDatabases(formatOptions)
         try parseFormat(formatOptions)
         if action == .export, !resumes, !isStream, FileSystem.exists(path) {
@@ -166,7 +177,7 @@ struct Options {
             throw .usage("'--format' requires 'export': the format of an input is detected")
         }
         if let text = values["--whole-max"] {
-            guard let size = UInt32(text), action == .export else {
+            guard let size = UInt32(text), action == .export || action == .mirror else {
                 throw .usage(
                     "'--whole-max' needs bytes without a unit, below 4 GiB, and requires 'export'")
             }

@@ -7,7 +7,7 @@ public struct RDBVersion: Sendable, Equatable {
 
     /// Loaded by Redis 5 and later, and by Valkey.
     public static let redis5 = RDBVersion(known: 9)
-    static let redis7 = RDBVersion(known: 10)
+    public static let redis7 = RDBVersion(known: 10)
     /// Redis 7.4, the first with hash field expiry.
     public static let redis74 = RDBVersion(known: 12)
     public static let valkey9 = RDBVersion(known: 80)

@@ -1,0 +1,125 @@
+internal import MartletClient
+internal import MartletEssentials
+internal import MartletObjects
+internal import MartletPlatform
+internal import MartletRDB
+
+/// Makes keys of a mirror's target what they are in the cluster now.
+final class KeyCopier {
+    /// A database, or nil for all, and a prefix.
+    typealias Scope = (database: Int?, prefix: [UInt8])
+
+    /// They are saved with the cursor.
+    private static let unsettledMax = 1000
+
+    private let source: Databases
+    private let target: MirrorTarget
+    private let options: Options
+    private(set) var copiedCount = 0
+    private(set) var deletedCount = 0
+    /// Whether the target lacks something that it cannot store.
+    private(set) var isPartial = false
+    /// Large collections that changed while they were read, and have to be copied again.
+    var unsettled: [ChangedKey] = []
+
+    init(from source: Databases, to target: MirrorTarget, _ options: Options) {
+        (self.source, self.target, self.options) = (source, target, options)
+    }
+
+    private func reader(of database: Int) throws -> DatabaseReader {
+        DatabaseReader(
+            client: try source.client(of: database), database: database, pattern: options.pattern,
+            wholeSizeMax: options.wholeSizeMax)
+    }
+
+    /// Copies or deletes these keys, and the unsettled ones.
+    func copy(_ keys: [ChangedKey]) async throws {
+        let wanted = Set(keys + exchange(&unsettled, with: [])).filter {
+            options.database ?? $0.database == $0.database
+        }
+        for (database, keys) in Dictionary(grouping: wanted, by: \.database) {
+            try await copy(keys.map(\.key), in: database)
+        }
+    }
+
+    /// Makes the target equal to the cluster within the scopes.
+    func copyAll(_ scopes: [Scope], progress: () -> Void) async throws {
+        unsettled = []
+        for database in options.database.map({ [$0] }) ?? Array(0..<source.count) {
+            let prefixes = scopes.filter { $0.database ?? database == database }.map(\.prefix)
+            guard !prefixes.isEmpty else { continue }
+            let isIncluded = { (key: Key) in prefixes.contains { key.bytes.starts(with: $0) } }
+            // First, so that the target never needs memory for both.
+            try await target.scan(database, matching: options.pattern) { names in
+                try await deleteAbsent(names.filter(isIncluded), in: database)
+                progress()
+            }
+            var cursor = DatabaseReader.firstCursor
+            repeat {
+                let (next, names) = try await reader(of: database).scan(from: cursor)
+                try await copy(names.filter(isIncluded), in: database)
+                progress()
+                cursor = next
+            } while cursor != DatabaseReader.firstCursor
+        }
+    }
+
+    private func deleteAbsent(_ names: [Key], in database: Int) async throws {
+        var pipeline = Pipeline()
+        for name in names { try pipeline.command(words: ["EXISTS", name], on: name, isRead: true) }
+        let responses = try await source.client(of: database).insist(on: pipeline)
+        try await delete(zip(names, responses).filter { $1 == .integer(0) }.map(\.0), in: database)
+    }
+
+    private func delete(_ names: [Key], in database: Int) async throws {
+        try await target.write(names.map { ["DEL".storedBytes, $0.bytes] }, in: database)
+        deletedCount += names.count
+    }
+
+    private func copy(_ names: [Key], in database: Int) async throws {
+        var absent = Set(names)
+        try await reader(of: database).read(names) { keys in
+            var writes: [MirrorTarget.Write] = []
+            for key in keys {
+                let whole = key.collection ?? key.siblings.first.map(Value.string)
+                guard let value = whole?.live(nowMs: SystemClock.wallMs()) else { continue }
+                let deadlineMs = key.deadlineMs > 0 ? key.deadlineMs : nil
+                writes.append(try await replacement(key.name, SpooledValue(value), deadlineMs))
+                absent.remove(Key(key.name))
+            }
+            try await target.write(writes, in: database)
+            copiedCount += writes.count
+        } takeLarge: { key in
+            absent.remove(Key(key.name))
+            try await copy(key, in: database)
+        }
+        try await delete(Array(absent), in: database)
+    }
+
+    private func copy(_ key: LargeKey, in database: Int) async throws {
+        if key.hasChanged {
+            guard unsettled.count < Self.unsettledMax else {
+                throw Failure.failed(
+                    "over \(Self.unsettledMax) large collections change faster than they are read")
+            }
+            unsettled.append(ChangedKey(Key(key.name), in: database))
+        }
+        // The parts of a list or a stream that has changed do not fit together.
+        guard let last = key.value.last, !(key.hasChanged && last.isStream) else { return }
+        try await target.write([replacement(key.name, key.value, key.deadlineMs)], in: database)
+        copiedCount += 1
+    }
+
+    private func replacement(_ key: [UInt8], _ value: SpooledValue, _ deadlineMs: UInt64?)
+        async throws -> MirrorTarget.Write
+    {
+        if value.outline.hasFieldExpiry, !target.version.hasFieldExpiry,
+            !exchange(&isPartial, with: true)
+        {
+            RedisMirror.report(
+                "warning: the target has no hash field expiry, so fields of "
+                    + "'\(key.prefix(200).percentEncoded)' and of any other hash lose their TTLs")
+        }
+        return try await target.replacement(of: key, by: value, deadlineMs: deadlineMs)
+    }
+}

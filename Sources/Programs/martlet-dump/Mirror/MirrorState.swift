@@ -1,0 +1,52 @@
+internal import MartletClient
+internal import MartletEssentials
+internal import MartletPlatform
+
+/// How far a mirror has come, in the file that it continues from.
+///
+///     {"version": 1, "cursor", "selection", "target", "unsettled": [[database, key]]}
+struct MirrorState: Equatable {
+    private static let version = 1
+    private static let sizeMax = 256 << 20
+
+    /// The target has every change before it, except for `unsettled`.
+    var cursor: ChangeCursor
+    /// The options that select keys.
+    let selection: String
+    /// See `MirrorTarget.identity`.
+    let target: String
+    /// Large collections that were written to while they were read.
+    var unsettled: [ChangedKey]
+
+    /// Nil if there is no such file.
+    static func load(from path: String) throws -> MirrorState? {
+        guard FileSystem.exists(path) else { return nil }
+        let invalid = Failure.failed(
+            "\(path) is not the state of a mirror: remove it, or name another file with --state")
+        let bytes = try FileSystem.read(path, bytesMax: sizeMax)
+        guard let json = try? JSON(parsing: bytes), json["version"]?.integer == version,
+            let cursor = json["cursor"]?.string, let selection = json["selection"]?.string,
+            let target = json["target"]?.string, let unsettled = json["unsettled"]?.elements
+        else { throw invalid }
+        let keys = try unsettled.map { pair in
+            guard let database = pair.elements.first?.integer,
+                (0..<Databases.countMax).contains(database),
+                let key = pair.elements.last?.string.flatMap({ TargetURL.decode($0) })
+            else { throw invalid }
+            return ChangedKey(Key(key), in: database)
+        }
+        return MirrorState(
+            cursor: ChangeCursor(rawValue: cursor), selection: selection, target: target,
+            unsettled: keys)
+    }
+
+    func save(to path: String) throws {
+        let json: JSON = [
+            "version": .integer(Self.version), "cursor": .string(cursor.rawValue),
+            "selection": .string(selection), "target": .string(target),
+            "unsettled": .array(
+                unsettled.map { [.integer($0.database), .string($0.key.bytes.percentEncoded)] }),
+        ]
+        try FileSystem.writeAtomically(Array((json.text + "\n").utf8), to: path)
+    }
+}
