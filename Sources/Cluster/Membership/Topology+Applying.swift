@@ -65,6 +65,7 @@ extension Topology {
         case .setBound(let update): try next.apply(update)
         case .startFollowing(let id): try next.startFollowing(id)
         case .stopFollowing(let id): try next.stopFollowing(id)
+        case .setChangePolicy(let policy): try next.apply(policy)
         }
         try next.reviewBounds()
         try next.noteModes(since: self)
@@ -86,6 +87,7 @@ extension Topology {
             try next.extendPlan(by: change, after: self, isStaged: isStaged)
         }
         next.removeDeparted { _ in isAtOnce }
+        next.reviewChangeStream(since: self)
         next.noteFences(since: self)
         return next
     }
@@ -177,6 +179,7 @@ extension Topology {
         var next = self
         next.epoch = epoch
         next.lose(lost)
+        next.invalidateChangeCursors()
         // What was planned for the lost is for others now.
         if goal != nil { try? next.aim(near: expectedPlacement) }
         next.fences = Array(repeating: epoch, count: fences.count)

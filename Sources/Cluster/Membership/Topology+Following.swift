@@ -43,11 +43,3 @@ extension Topology {
         if isFollowing { usedFollower = [] }
     }
 }
-
-extension TopologyChange {
-    /// Whether it changes what clients may do.
-    var changesAccess: Bool {
-        if case .startFollowing = self { return true }
-        return if case .stopFollowing = self { true } else { changesUsers }
-    }
-}

@@ -20,6 +20,7 @@ extension Topology {
             }
             if case .setBound(let update) = change { try next.apply(update) }
             if case .region(let change) = change { try next.apply(change) }
+            if case .setChangePolicy(let policy) = change { try next.apply(policy) }
             try next.take(keyspaces(after: change))
             try next.reviewBounds()
             try next.noteModes(since: self)

@@ -54,6 +54,8 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var usedBounds: [SizeBound]?
     /// Nil until the cluster has followed a Redis, and empty afterwards: see `follower`.
     var usedFollower: [UInt8]?
+    /// Nil until the cluster has had a change policy.
+    public internal(set) var changeStream: ChangeStream?
 
     /// The topology of a new cluster of one.
     ///
@@ -103,6 +105,7 @@ public struct Topology: Hashable, Sendable {
         next.flushStamp = before.flushStamp
         next.keyspaces = before.keyspaces
         next.linearizable.change = nil
+        next.changeStream = before.changeStream?.restarted
         next.tiers.counts = next.wantedCounts
         return next
     }

@@ -25,6 +25,7 @@ internal import MartletPlacement
 //     18 set bound       update (see SizeBound.swift)
 //     19 start following the follower's ID (varint size and bytes)
 //     20 stop following  the same
+//     21 change policy   policy (see ChangeStream.swift)
 //     23 join at a site  description, site (see Regions+Coding.swift)
 //     24 region          change (see Regions+Coding.swift)
 
@@ -52,6 +53,7 @@ extension TopologyChange {
         case setBound = 18
         case startFollowing = 19
         case stopFollowing = 20
+        case setChangePolicy = 21
         case joinAtSite = 23
         case region = 24
     }
@@ -118,6 +120,9 @@ extension TopologyChange {
         case .stopFollowing(let id):
             bytes.append(Kind.stopFollowing.rawValue)
             bytes.appendSized(id)
+        case .setChangePolicy(let policy):
+            bytes.append(Kind.setChangePolicy.rawValue)
+            policy.encode(into: &bytes)
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -182,6 +187,7 @@ extension TopologyChange {
             self = .startFollowing(try reader.readSized(max: Topology.followerSizeMax))
         case .stopFollowing:
             self = .stopFollowing(try reader.readSized(max: Topology.followerSizeMax))
+        case .setChangePolicy: self = .setChangePolicy(try ChangeStream.Policy(from: &reader))
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

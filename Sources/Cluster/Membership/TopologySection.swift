@@ -11,6 +11,7 @@ internal import MartletEssentials
 //     4 size bounds      see SizeBound.swift
 //     5 regions          see Regions+Coding.swift
 //     6 follower         its ID (varint size and bytes), empty if there is none
+//     7 change stream    see ChangeStream.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -26,6 +27,7 @@ enum TopologySection: Hashable, Sendable {
     case bounds([SizeBound])
     case regions(RegionsSection)
     case follower([UInt8])
+    case changeStream(ChangeStream)
 
     private var tag: UInt8 {
         switch self {
@@ -35,6 +37,7 @@ enum TopologySection: Hashable, Sendable {
         case .bounds: 4
         case .regions: 5
         case .follower: 6
+        case .changeStream: 7
         }
     }
 
@@ -46,6 +49,7 @@ enum TopologySection: Hashable, Sendable {
         case .bounds(let bounds): bounds.encode(into: &bytes)
         case .regions(let section): section.encode(into: &bytes)
         case .follower(let id): bytes.appendSized(id)
+        case .changeStream(let stream): stream.encode(into: &bytes)
         }
     }
 
@@ -62,6 +66,7 @@ enum TopologySection: Hashable, Sendable {
         case 4: self = .bounds(try [SizeBound](from: &reader))
         case 5: self = .regions(try RegionsSection(from: &reader))
         case 6: self = .follower(try reader.readSized(max: Topology.followerSizeMax))
+        case 7: self = .changeStream(try ChangeStream(from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -95,9 +100,10 @@ extension Topology {
     var sections: [TopologySection] {
         guard featureLevel >= .topologySections else { return [] }
         let bounds: [TopologySection] = usedBounds.map { [.bounds($0)] } ?? []
+        let changes: [TopologySection] = changeStream.map { [.changeStream($0)] } ?? []
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
             + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds + regionsSection
-            + followerSections
+            + followerSections + changes
     }
 
     private var regionsSection: [TopologySection] {
@@ -120,6 +126,7 @@ extension Topology {
                     members[index].description.site = entry.site
                 }
             case .follower(let id): usedFollower = id
+            case .changeStream(let stream): changeStream = stream
             }
         }
     }

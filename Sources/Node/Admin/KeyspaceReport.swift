@@ -22,6 +22,9 @@ public struct KeyspaceReport: Sendable {
     public var modeChange: Linearizable.Stage?
     public var bounds: [BoundReport] = []
     public var regions = Regions()
+    public var changePolicies: [ChangeStream.Policy] = []
+    /// Not in the JSON.
+    public var featureLevel = FeatureLevel.highest
 
     public init(
         epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
@@ -39,7 +42,8 @@ public struct KeyspaceReport: Sendable {
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
     ///                     "mode", "atomicity", "scope"}],
     ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`],
-    ///      "default_scope", "scope_change"}
+    ///      "default_scope", "scope_change",
+    ///      "changes": [{"prefix", "prefix_hex", "database", "retention_seconds"}]}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
@@ -48,6 +52,7 @@ public struct KeyspaceReport: Sendable {
     /// `mode_change` is `draining`, `handoff`, `comparing` or null. `atomicity` is `strict` or
     /// null. `default_scope` is null in a cluster of one region, and a keyspace's `scope` where it
     /// is the default. `w` may be `"EACH"`. `scope_change` is as in `RegionReport`.
+    /// A change policy for all keys has neither a prefix nor a database.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
         return [
@@ -62,6 +67,7 @@ public struct KeyspaceReport: Sendable {
             "bounds": .array(bounds.map(\.json)),
             "default_scope": regions.areSeveral ? .string(regions.defaultScope.name) : .null,
             "scope_change": regions.scopeChange.map { .string($0.stage.name) } ?? .null,
+            "changes": .array(changePolicies.map(\.json)),
         ]
     }
 

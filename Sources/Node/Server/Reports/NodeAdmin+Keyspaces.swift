@@ -20,6 +20,8 @@ extension NodeAdmin {
         report.linearizableDatabases = topology.linearizable.databases
         report.regions = topology.regions
         report.modeChange = topology.linearizable.change?.stage
+        report.changePolicies = topology.changeStream?.policies ?? []
+        report.featureLevel = topology.featureLevel
         return report
     }
 
@@ -52,6 +54,10 @@ extension NodeAdmin {
         }
         if let first { _ = try change(first) }
         return try change(.setBound(update))
+    }
+
+    func setChangePolicy(_ policy: ChangeStream.Policy) throws(AdminError) -> KeyspaceReport {
+        try change(.setChangePolicy(policy))
     }
 
     func setKeyspace(

@@ -23,6 +23,8 @@ struct ShardReading: Sendable {
     let purge: PurgeStatistics
     let bounds: [BoundStatistics]
     let regions: [String: RegionReading]
+    let journals: (bytes: Int, entries: Int)
+    let changeReads: (keys: Int, resyncs: Int)
 
     init(_ shard: Shard) {
         figures = ShardFigures(shard)
@@ -38,6 +40,8 @@ struct ShardReading: Sendable {
         purge = shard.dataPlane.maintenanceStatus.purgeStatistics
         bounds = shard.dataPlane.boundStatistics
         regions = RegionReading.all(of: shard)
+        journals = shard.dataPlane.journalUsage
+        changeReads = (shard.clients.statistics.reportedChanges, shard.clients.statistics.resyncs)
         detector = shard.control?.detector.report
     }
 }

@@ -61,6 +61,7 @@ enum Rule: String, CaseIterable, Sendable {
     case evictedKeysStayAway = "evicted keys stay away"
     case onlyCachesEvict = "only caches evict"
     case sizeBoundsHold = "size bounds hold"
+    case changesReported = "changes reported"
     case strictlySerializable = "strictly serializable"
     case regionsSeeWrites = "regions see writes"
     case localKeysServed = "local keys served without the WAN"

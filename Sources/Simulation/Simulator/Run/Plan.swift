@@ -85,6 +85,7 @@ struct Plan {
             options.mode = .available
         }
         drawRegions(mistake, isForced: forcesRegions)
+        drawConsumer(mistake)
         if hasCollections { options.featureLevel = .highest }
         pipelines?.usesSeveralKeys = options.mode == .available
     }
