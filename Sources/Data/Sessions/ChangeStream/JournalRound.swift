@@ -33,9 +33,10 @@ struct JournalRound {
     /// Fewer entries would not be worth a request.
     private static let memberEntriesMin = 100
 
-    /// The members whose journals a consumer at `node` reads, ascending.
+    /// The members whose journals a consumer at `node` reads, ascending: those of its home region.
     static func members(of topology: Topology, at node: NodeNumber) -> [NodeNumber] {
-        topology.activeMembers.map(\.number)
+        let home = topology.homeRegion(of: node).name
+        return topology.activeMembers.filter { $0.region == home && !$0.isWitness }.map(\.number)
     }
 
     let members: [NodeNumber]
@@ -70,6 +71,9 @@ struct JournalRound {
             throw Resync(reason: "members have been removed, and their journals with them")
         }
         let (current, known) = (Set(members), Set(cursor.members.map(\.node)))
+        // A region's journals lack the changes from before it had its replicas.
+        guard given == nil || topology.regions == Regions() || !current.isDisjoint(with: known)
+        else { throw Resync(reason: "the cursor is from another region") }
         cursor.members.removeAll {
             !current.contains($0.node) && topology.standing(of: $0.node) != .unknown
         }
@@ -172,7 +176,8 @@ struct JournalRound {
         !nodes.isEmpty
             && topology.journaledReplicaCounts.contains { count in
                 topology.partitioning.all.contains { partition in
-                    let replicas = topology.placement.replicas(of: partition).prefix(count)
+                    let replicas = topology.localReplicas(of: partition, for: nodes[0]).prefix(
+                        count)
                     return 2 * replicas.count(where: nodes.contains) > replicas.count
                 }
             }

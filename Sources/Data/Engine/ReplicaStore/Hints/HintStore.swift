@@ -442,7 +442,10 @@ struct HintStore: Sendable {
     mutating func noteMissedWrite(
         of key: ObjectKey, by target: NodeNumber, _ context: inout ShardContext
     ) {
-        reports.post(.dropped(target, context.routing.partition(of: key)), &context)
+        let partition = context.routing.partition(of: key)
+        // The region's lag counts from now, until the partition is found equal.
+        if context.routing.regions.isRemote(target) { markDirty(target, partition, &context) }
+        reports.post(.dropped(target, partition), &context)
     }
 
     /// `target` may lack writes that have no hint: anti-entropy must compare the partition.
