@@ -213,10 +213,10 @@ class Stream(Case):
         d = a.join("d")
         wait_until_whole([a, b, c, d])
         expected |= during | write(d, "user:c", 30)
+        a.control("partitions", "128")
         a.control("leave", "2")
         wait_until("the node to leave", lambda: b.process.poll() is not None)
         wait_until_whole([a, c, d])
-        a.control("partitions", "128")
         paused.expect(d, expected | write(c, "user:d", 30))
 
         paused.drain(a.client)
