@@ -117,10 +117,15 @@ extension Topology {
         return Set(prefixes.map(counts.count(of:))).sorted()
     }
 
-    /// Whether every change is certain to reach the journals of two members.
+    /// Whether every change is certain to reach the journals of two members in each region.
     public var hasRedundantJournals: Bool {
         !members.contains(where: \.isLost) && journaledReplicaCounts.first != 1
-            && partitioning.all.allSatisfy { placement.replicas(of: $0).count > 1 }
+            && regions.all.filter { $0.state == .serving }.allSatisfy { region in
+                partitioning.all.allSatisfy { partition in
+                    placement.replicas(of: partition).count { member($0)?.region == region.name }
+                        > 1
+                }
+            }
     }
 
     /// Drops the policies of removed keyspaces, and invalidates the cursors that may miss a change

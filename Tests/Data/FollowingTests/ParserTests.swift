@@ -61,12 +61,12 @@ import Testing
     }
 
     @Test func `a URL never shows its password`() throws {
-        let url = try SourceURL("rediss://me:p%40ss:@[::1]:7000/0")
+        let url = try RedisURL("rediss://me:p%40ss:@[::1]:7000/0")
         #expect(url.password == Array("p@ss:".utf8) && url.host == "::1" && url.usesTLS)
         #expect("\(url)" == "rediss://me@[::1]:7000")
-        #expect(try "\(SourceURL("redis://:secret@host"))" == "redis://host:6379")
+        #expect(try "\(RedisURL("redis://:secret@host"))" == "redis://host:6379")
         for text in ["host:1", "redis://", "redis://h:0", "redis://h/3", "redis://:%z@h"] {
-            #expect(throws: SourceURL.Defect.self) { try SourceURL(text) }
+            #expect(throws: RedisURL.Defect.self) { try RedisURL(text) }
         }
     }
 }

@@ -249,6 +249,17 @@ class Following(Migrating):
             self.assertTrue(matches(expected, output), f"{command}\n{output}")
         self.assertEqual(follower.wait(WAIT_SECONDS_MAX), 0)
 
+        node.call("SET", "a", "after the cut-over")
+        node.call("DEL", "b")
+        enable, mirror = re.findall(r"^    (martlet.* (?:changes=|mirror ).*)", MANUAL.read_text(),
+                                    re.MULTILINE)
+        run(BINARIES / "martletctl", "--node", f"{HOST}:{node.admin_port}",
+            *shlex.split(enable)[1:])
+        for place, actual in places.items():
+            mirror = mirror.replace(place, actual)
+        run(DUMP, *shlex.split(mirror)[1:], "--once", "--state", self.folder / "mirror.json")
+        self.assertEqual(source.call("MGET", "a", "b"), [b"after the cut-over", None])
+
     def test_the_cluster_has_one_writer_and_no_expiry(self) -> None:
         source, node = self.redis("--enable-debug-command", "yes"), self.cluster()
         node.call("SET", "stale", "v")

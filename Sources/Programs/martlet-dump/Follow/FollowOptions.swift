@@ -45,7 +45,7 @@ struct FollowOptions: Sendable {
     private static let numbers = ["--spool-max", "--timeout", "--pause-max"]
 
     let action: Action
-    private(set) var url: SourceURL?
+    private(set) var url: RedisURL?
     private var values: Values = [:]
 
     /// Nil if the arguments name another action.
@@ -74,7 +74,7 @@ struct FollowOptions: Sendable {
         }
         guard words.count <= 2 else { throw .usage("'\(action)' takes one URL") }
         do {
-            if words.count == 2 { url = try SourceURL(words[1]) }
+            if words.count == 2 { url = try RedisURL(words[1]) }
         } catch {
             throw .usage("the source's URL \(error.reason)")
         }

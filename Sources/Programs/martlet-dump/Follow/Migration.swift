@@ -31,7 +31,7 @@ final class Migration {
             throw Failure.failed("'follow' has not started with the spool \(spool.directory)")
         }
         (self.state, self.options) = (state, options.completed(by: state.options))
-        guard let url = options.url ?? (try? SourceURL(state.url)) else {
+        guard let url = options.url ?? (try? RedisURL(state.url)) else {
             throw spool.damage("it has no source")
         }
         source = try Source(url, self.options)

@@ -16,10 +16,10 @@ struct Source: Sendable {
     /// Of the servers that one search tries.
     private static let candidatesMax = 64
 
-    let url: SourceURL
+    let url: RedisURL
     private let tls: TLSClient?
 
-    init(_ url: SourceURL, _ options: FollowOptions) throws {
+    init(_ url: RedisURL, _ options: FollowOptions) throws {
         var url = url
         let environment = ProgramEnvironment.all
         url.password =

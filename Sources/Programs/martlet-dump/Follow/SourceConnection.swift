@@ -23,7 +23,7 @@ final class SourceConnection {
     private var parser: ReplyParser
     private var database: UInt64 = 0
 
-    init(to address: SocketAddress, _ url: SourceURL, tls: TLSClient?, timeoutMs: UInt64) throws {
+    init(to address: SocketAddress, _ url: RedisURL, tls: TLSClient?, timeoutMs: UInt64) throws {
         (self.address, self.timeoutMs) = (address, timeoutMs)
         var limits = ReplyLimits()
         limits.bulkSizeMax = 16 << 30

@@ -1,4 +1,5 @@
 internal import MartletClient
+internal import MartletFollowing
 internal import MartletPlatform
 
 /// The options that only `mirror` has.
@@ -46,12 +47,12 @@ struct MirrorOptions: Equatable {
     }
 
     /// How to connect to the target.
-    func configuration(for url: TargetURL) throws -> Martlet.Configuration {
+    func configuration(for url: RedisURL) throws -> Martlet.Configuration {
         let environment = ProgramEnvironment.all
         var configuration = Martlet.Configuration(nodes: [url.address])
-        configuration.user = url.user
+        configuration.user = url.user.map { String(decoding: $0, as: UTF8.self) }
         configuration.password =
-            try url.password
+            try url.password.map { String(decoding: $0, as: UTF8.self) }
             ?? Secrets.clientPassword(
                 variable: environment["MARTLET_TARGET_PASSWORD"],
                 fileVariable: environment["MARTLET_TARGET_PASSWORD_FILE"])

@@ -1,5 +1,6 @@
 internal import MartletClient
 internal import MartletEssentials
+internal import MartletFollowing
 internal import MartletPlatform
 
 /// How far a mirror has come, in the file that it continues from.
@@ -31,7 +32,7 @@ struct MirrorState: Equatable {
         let keys = try unsettled.map { pair in
             guard let database = pair.elements.first?.integer,
                 (0..<Databases.countMax).contains(database),
-                let key = pair.elements.last?.string.flatMap({ TargetURL.decode($0) })
+                let key = pair.elements.last?.string.flatMap({ [UInt8](percentEncoded: $0) })
             else { throw invalid }
             return ChangedKey(Key(key), in: database)
         }

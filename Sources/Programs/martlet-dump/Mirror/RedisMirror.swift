@@ -1,5 +1,6 @@
 internal import MartletClient
 internal import MartletEssentials
+internal import MartletFollowing
 internal import MartletPlatform
 
 /// `martlet-dump mirror`: keeps a Redis equal to the cluster, by the change stream.
@@ -27,7 +28,10 @@ final class RedisMirror {
     private var reported = (ns: SystemClock.monotonicNs(), text: "")
 
     init(_ configuration: Martlet.Configuration, _ options: Options) async throws {
-        let url = try TargetURL(options.path)
+        let url: RedisURL
+        do { url = try RedisURL(options.path) } catch {
+            throw Failure.usage("the target \(error.reason)")
+        }
         let address = url.address.map { $0.isLetter || $0.isNumber || $0 == "." ? $0 : "-" }
         statePath = options.mirror.statePath ?? "mirror-\(String(address)).json"
         state = try MirrorState.load(from: statePath)

@@ -1,7 +1,7 @@
 internal import MartletEssentials
 
 /// `redis://[[user]:password@]host[:port]`, or `rediss://` for TLS.
-public struct SourceURL: Sendable, Equatable, CustomStringConvertible {
+public struct RedisURL: Sendable, Equatable, CustomStringConvertible {
     /// Why a text is no such URL. It does not quote the text, which may have a password.
     public struct Defect: Error, Equatable {
         public let reason: String
@@ -29,11 +29,11 @@ public struct SourceURL: Sendable, Equatable, CustomStringConvertible {
             password = parts.count == 2 ? parts[1] : nil
             rest = rest[at...].dropFirst()
         }
-        // Applications' URLs often end like this, and all databases are followed anyway.
+        // Applications' URLs often end like this, and all databases are copied anyway.
         if rest.hasSuffix("/0") { rest = rest.dropLast() }
         if rest.hasSuffix("/") { rest = rest.dropLast() }
         guard !rest.contains(where: "/?#".contains) else {
-            throw Defect(reason: "takes no database or options: all databases are followed")
+            throw Defect(reason: "takes no database or options: keys keep their databases")
         }
         var port: UInt16? = 6379
         if let colon = rest.lastIndex(of: ":"), !rest.hasSuffix("]") {
@@ -47,11 +47,13 @@ public struct SourceURL: Sendable, Equatable, CustomStringConvertible {
         self.port = port
     }
 
+    /// `host:port`.
+    public var address: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
+
     /// Without the password.
     public var description: String {
         let name = user.map { $0.percentEncoded + "@" } ?? ""
-        let place = host.contains(":") ? "[\(host)]" : host
-        return "\(usesTLS ? "rediss" : "redis")://\(name)\(place):\(port)"
+        return "\(usesTLS ? "rediss" : "redis")://\(name)\(address)"
     }
 }
 
@@ -73,6 +75,6 @@ extension [UInt8] {
     }
 }
 
-extension SourceURL: CustomReflectable {
+extension RedisURL: CustomReflectable {
     public var customMirror: Mirror { Mirror(self, children: ["url": description]) }
 }
