@@ -253,7 +253,7 @@ class Following(Migrating):
         node.call("DEL", "b")
         enable, mirror = re.findall(r"^    (martlet.* (?:changes=|mirror ).*)", MANUAL.read_text(),
                                     re.MULTILINE)
-        run(BINARIES / "martletctl", "--node", f"{HOST}:{node.admin_port}",
+        run(BINARIES / "martletctl", "--admin", f"{HOST}:{node.admin_port}",
             *shlex.split(enable)[1:])
         for place, actual in places.items():
             mirror = mirror.replace(place, actual)
