@@ -137,7 +137,7 @@ class Scenario:
         with self.background_load():
             self.cluster.wan.heal()
             began = time.monotonic()
-            wait_for("catching up", lambda: has_caught_up(self.eu[0], CAUGHT_UP_LAG_SECONDS))
+            wait_for("catching up", lambda: has_caught_up(self.eu + self.us, CAUGHT_UP_LAG_SECONDS))
             taken = time.monotonic() - began
         self.note(
             "catching up, under load", f"{taken:.1f} s", f"≤ {CATCH_UP_SECONDS_MAX} s",

@@ -35,7 +35,7 @@ class Cluster:
 
     def start(self, node: Node, **overrides: object) -> None:
         region = next(name for name, nodes in self.regions.items() if node in nodes)
-        settings = {**self._settings, "region": region, **overrides}
+        settings = dict(self._settings) | {"region": region} | overrides
         if region == WITNESS:
             settings["witness"] = "yes"
         if node is not self._seed:
@@ -114,8 +114,6 @@ def metric(node: Node, name: str, **labels: str) -> float:
     return float(sum(sample["value"] for sample in samples))
 
 
-def has_caught_up(node: Node, lag_seconds_max: float = 0) -> bool:
-    """Whether all members have responded, and no region is further behind."""
-    return all(
-        region["complete"] and region["lag_seconds"] <= lag_seconds_max
-        for region in regions_seen_by(node).values())
+def has_caught_up(nodes: list[Node], lag_seconds_max: float = 0) -> bool:
+    """Asks each node itself, since /v1/regions leaves out those that respond late."""
+    return all(metric(node, "martlet_region_lag_seconds") <= lag_seconds_max for node in nodes)

@@ -192,7 +192,7 @@ class Lifecycle(Case):
         self.all.wan.heal()
         self.finish(self.clients[1])
         with self.clients[0].lock:
-            wait_for("the regions to converge", lambda: has_caught_up(eu))
+            wait_for("the regions to converge", lambda: has_caught_up(self.eu + self.us))
             self.assert_has(us, self.clients[0])
         self.assert_has(eu, self.clients[1])
         for node in (eu, us):
@@ -325,7 +325,7 @@ class Soak(Case):
         eu[0].martletctl("region", "add", "us", "--scope", "local")
         settle(cluster.nodes)
         self.finish(client)
-        wait_for("the regions to converge", lambda: has_caught_up(eu[0]))
+        wait_for("the regions to converge", lambda: has_caught_up(eu + us))
         self.assert_has(us[0], client)
 
     def test_a_round_trip_of_half_a_second_is_no_failure(self) -> None:
