@@ -56,6 +56,8 @@ class Case(unittest.TestCase):
     def finish(self, client: Client) -> None:
         client.is_stopped = True
         client.join()
+        if client.connection:
+            client.connection.close()
         self.assertIsNone(client.failure)
 
     def assert_has(self, node: Node, client: Client) -> None:
