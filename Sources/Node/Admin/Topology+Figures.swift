@@ -5,7 +5,7 @@ public import MartletPlacement
 extension Topology {
     /// Judges `table` region by region, since each is placed by itself.
     ///
-    /// A region is left out until it has a replica of every partition, and once it has given one up.
+    /// A region is left out while some partition has no replica in it.
     public func figures(
         of table: PlacementTable, over capacities: [Capacity], previous: PlacementTable?
     ) -> [PlacementFigures] {
