@@ -46,8 +46,12 @@ final class AcknowledgementChecker: Checker {
         }
         cases += 1
         // What was begun by one topology may be answered when others are in force.
-        let epoch = dots.compactMap { scene.cluster.ledger.fact(operation.key, $0)?.origin.epoch }
+        var epoch = dots.compactMap { scene.cluster.ledger.fact(operation.key, $0)?.origin.epoch }
             .min()
+        // A write uses the replicas of the read before it, which may have had the former scope.
+        if scene.cluster.reigns.haveRegionsChanged(since: operation) {
+            epoch = min(epoch ?? 0, operation.epoch)
+        }
         var lack: String?
         for topology in scene.cluster.reigns.topologies(fromEpoch: epoch ?? 0) {
             lack = self.lack(of: operation, dots, by: topology, in: scene.cluster)
@@ -98,8 +102,11 @@ final class AcknowledgementChecker: Checker {
         of operation: History.Operation, _ dots: [Dot], among all: [NodeNumber],
         by topology: Topology, in cluster: Cluster
     ) -> String? {
-        guard topology.regions.areSeveral,
-            operation.consistency.quorums.w == .each || topology.isChangingScope(of: operation.key)
+        // The first stage of a scope change waits for the writes that did not know of it.
+        let isChanging =
+            topology.isChangingScope(of: operation.key)
+            && topology.regions.scopeChange?.stage != .widening
+        guard topology.regions.areSeveral, operation.consistency.quorums.w == .each || isChanging
         else { return nil }
         for region in topology.regions.all where region.state != .leaving {
             let replicas = all.filter { topology.member($0)?.region == region.name }

@@ -11,7 +11,7 @@ final class RegionRun {
     /// Longer than a write to another region waits before it becomes a hint.
     private static let deliveryMsMax: UInt64 = 10_000
     /// The final reads and scans have time limits that are meant for a LAN.
-    private static let finalDelayMs = 4
+    private static let finalDelayMs = 1
 
     private let scene: Scene
     private var cluster: Cluster { scene.cluster }

@@ -24,7 +24,7 @@ public struct PlantedBug: Sendable {
         public var finding: Finding
     }
 
-    /// These take a sequence of faults that no run draws. `RollbackTests`, `LogFailoverTests` and
+    /// These take a sequence of events that no run draws. `RollbackTests`, `LogFailoverTests` and
     /// `TrackedExpiryTests` inject them.
     private static let foundByUnitTests: [InjectedBug] = [
         .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
