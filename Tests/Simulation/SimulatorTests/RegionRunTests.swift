@@ -1,0 +1,10 @@
+import MartletSimulator
+import Testing
+
+@Suite struct RegionRunTests {
+    /// Seed 7 removes a region, 204 loses one, and 211 removes one during cuts. All change scopes.
+    @Test(arguments: [7, 204, 211] as [UInt64])
+    func `no rule is broken while regions are cut off, removed and lost`(seed: UInt64) throws {
+        #expect(try SimulationResult(acrossRegions: seed).findings == [])
+    }
+}
