@@ -309,7 +309,7 @@ public struct PlantedBug: Sendable {
         case .keepsNumbersAcrossRegions: ("two of six replicas are a quorum of a global key", 30)
         case .choosesScopeByNode: ("one region takes global keys for local ones", 30)
         case .countsRemoteHints: ("a hint for another region counts for the local quorum", 100)
-        case .changesScopeAtOnce: ("keys change their scope without stages", 100)
+        case .changesScopeAtOnce: ("keys change their scope without stages", 300)
         case .answersEachLocally: ("w=EACH waits only for its own region", 100)
         case .decidesInOwnRegion: ("a decision moves while its region is removed", 100)
         // Found in no seed: `--bugs` fails.
