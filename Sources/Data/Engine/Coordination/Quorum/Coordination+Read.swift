@@ -318,12 +318,20 @@ extension Coordination {
         _ id: EntryID, _ handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        guard context.work.isSpent else { return false }
-        let size = store.size(of: handle, isPassSpent: true)
-        let work = queues[id].command.request.operation.workload(onValueOf: size)
-        guard work >= context.work.bounds.workMin else { return false }
+        guard isTooHeavyForPass(id, handle, &store, &context) else { return false }
         if injected(.loadsChangeOrder) { queues.swapFirstTwo(in: queues[id].lane) }
         park(queues[id].lane, in: .nextPass, &context)
         return true
+    }
+
+    @inline(__always)
+    func isTooHeavyForPass(
+        _ id: EntryID, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard context.work.isSpent else { return false }
+        let size = store.size(of: handle, isPassSpent: true)
+        let work = queues[id].command.request.operation.workload(onValueOf: size)
+        return work >= context.work.bounds.workMin
     }
 }

@@ -142,7 +142,11 @@ extension Coordination {
         if injected(.skipsReadRepair) { return finishRead(id, &store, &context) }
         guard !behind.isEmpty else { return finishRead(id, &store, &context) }
         let request = queues[first].command.request
-        if case .write = Evaluator.evaluate(request, handle: round.handle, &store, &context) {
+        // This trial can spend the pass. The write is then postponed and repairs nothing, so
+        // without a repair every later round would end the same way.
+        if case .write = Evaluator.evaluate(request, handle: round.handle, &store, &context),
+            !isTooHeavyForPass(first, round.handle, &store, &context)
+        {
             return finishRead(id, isReplicated: false, &store, &context)
         }
         var repairsFirst = 2 * round.consistency.r > round.replicas.primaries
