@@ -14,6 +14,9 @@ extension PartitionLogs {
     /// How long a node gets no commands after it has lost an election, or was too slow.
     static let defeatNs: UInt64 = 50_000_000
     static let failureNs: UInt64 = 3_000_000_000
+    /// An election between regions outlasts `defeatNs`, so rivals would preempt each other forever.
+    /// There a loser waits this long for each place up to its own.
+    private static let wideAreaDefeatNs: UInt64 = 300_000_000
 
     /// Returns false if too few replicas can be reached.
     @discardableResult
@@ -102,6 +105,12 @@ extension PartitionLogs {
     ) {
         let index = partition.index
         guard all[index].candidate != nil || all[index].leader != nil else { return }
+        var forNs = forNs
+        if forNs > 0, context.routing.regions.areSeveral, all[index].state?.isServing != true {
+            let replicas = context.routing.logReplicas(of: partition)
+            let place = replicas.holderPlace(of: context.routing.node) ?? 0
+            forNs = max(forNs, min(Self.wideAreaDefeatNs * UInt64(1 + place), Self.failureNs))
+        }
         (all[index].candidate, all[index].leader) = (nil, nil)
         all[index].avoid(context.routing.node, untilNs: context.now.monotonicNs + forNs)
         activate(partition)
