@@ -7,4 +7,10 @@ import Testing
     func `no rule is broken while regions are cut off, removed and lost`(seed: UInt64) throws {
         #expect(try SimulationResult(acrossRegions: seed).findings == [])
     }
+
+    /// Seed 230 postpones a write whose copies differ. Seed 239 verifies a hot partition.
+    @Test(arguments: [230, 239] as [UInt64])
+    func `postponed writes and comparisons between regions end`(seed: UInt64) throws {
+        #expect(try SimulationResult(acrossRegions: seed).findings == [])
+    }
 }

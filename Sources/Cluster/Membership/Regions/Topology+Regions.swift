@@ -27,7 +27,7 @@ extension Topology {
         regions.areSeveral ? ScopeRules(self).access(to: key, in: database).0 : .global
     }
 
-    /// The most replicas that a partition has in one region. Visits every partition while they move.
+    /// The most replicas that a partition has in one region. Visits all partitions during moves.
     public var regionalReplicaCount: Int {
         guard regions.areSeveral else { return placement.replicaCount }
         let rows = partitioning.all.prefix(isMoving ? .max : 1).map(placement.replicas)
@@ -191,7 +191,7 @@ extension Topology {
     }
 
     /// No write has waited for a region while it was leaving, and the replicas that it has kept get
-    /// no move. So all replicas are compared before it serves again, by the stages of a scope change.
+    /// no move. So the stages of a scope change compare all replicas before it serves again.
     mutating func compareReturningRegions() throws(TopologyRefusal) {
         guard regions.hasJoining else { return }
         try restartScopeChange(from: scopes)

@@ -84,6 +84,24 @@ extension AntiEntropy {
             ? isAwaited || pair.hasDiffered : isAwaited && pair.hasDiffered
     }
 
+    /// A turn at the peer ends with the next comparison of roots, and none follows a complete
+    /// exchange. Without this one, whose result is ignored, the other replicas would wait for the
+    /// turn to time out.
+    private mutating func releaseTurn(
+        after one: RunningExchange, _ trees: Forest, _ context: inout ShardContext
+    ) {
+        guard let tree = pairs.all[one.pair].tree(in: trees) else { return }
+        let nowNs = context.now.monotonicNs
+        let id = requests.issue(
+            .roots([], startNs: nowNs), to: [one.peer], deadlineNs: nowNs + Self.timeoutNs)
+        let root = PartitionRoot(
+            partition: one.partition.rawValue, digest: tree.total.mark(salt: id, isLeaf: false))
+        let position = context.routing.partitioning.positions(of: one.partition).lowerBound
+        let message = MaintenanceRequest.antiEntropy(.roots([root]))
+            .message(id: id, position: position.rawValue)
+        send(message, for: one, &context)
+    }
+
     func exchange(awaiting id: UInt64) -> Int {
         guard let index = running.firstIndex(where: { $0.requestID == id }) else {
             fatalError("a request has outlived its exchange")
@@ -134,6 +152,7 @@ extension AntiEntropy {
                 end(index, dueNs: nil)
             case .repaired where one.completeUnlessCorrupt == context.counters.corruptRecords:
                 noteEqual(one.pair, asOf: one.startNs, &context)
+                releaseTurn(after: one, store.trees, &context)
                 end(index, dueNs: nil)
             case .nothingToDrop: end(index, dueNs: nowNs + Self.restNs)
             case .repaired:
