@@ -1,0 +1,16 @@
+import MartletSimulator
+import Testing
+
+@Suite struct RegionRunTests {
+    /// Seed 7 removes a region, 204 loses one, and 211 removes one during cuts. All change scopes.
+    @Test(arguments: [7, 204, 211] as [UInt64])
+    func `no rule is broken while regions are cut off, removed and lost`(seed: UInt64) throws {
+        #expect(try SimulationResult(acrossRegions: seed).findings == [])
+    }
+
+    /// Seed 230 postpones a write whose copies differ. Seed 239 verifies a hot partition.
+    @Test(arguments: [230, 239] as [UInt64])
+    func `postponed writes and comparisons between regions end`(seed: UInt64) throws {
+        #expect(try SimulationResult(acrossRegions: seed).findings == [])
+    }
+}
