@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPeerProtocol
 
 /// Keeps commands waiting while this shard's topology may be stale: after a start, and after its
@@ -89,15 +90,16 @@ struct EpochGate: Sendable {
         }
     }
 
-    /// Whether, after a stall, only members of other regions have not responded, and none of those
-    /// can be reached. Waiting would then delay local keys for nothing.
+    /// Whether, after a stall, only members of other regions have not responded, and all of those
+    /// are suspect or unreachable. Waiting would then delay local keys for nothing.
     private func isCutOff(_ context: borrowing ShardContext) -> Bool {
         guard context.routing.regions.areSeveral, round > 1 else { return false }
         let (routing, confirmation) = (context.routing, context.confirmation)
         return routing.epoch >= confirmation.newestEpoch
             && routing.members.allSatisfy {
                 $0 == routing.node || confirmation.responders.contains($0)
-                    || routing.regions.isRemote($0) && !routing.canReach($0)
+                    || routing.regions.isRemote($0)
+                        && (!routing.canReach($0) || routing.isSuspect($0))
             }
     }
 
