@@ -67,7 +67,10 @@ public enum TopologyChange: Hashable, Sendable {
     var awaitsReachableMembers: Bool {
         switch self {
         case .setUser, .deleteUsers, .setChangePolicy, .startFollowing, .stopFollowing: true
-        default: false
+        case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
+            .replicate, .steer, .setKeyspace, .unsetKeyspace, .region, .setDatabase, .setBound,
+            .finalize:
+            false
         }
     }
 

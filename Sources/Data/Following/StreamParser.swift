@@ -49,7 +49,7 @@ public struct StreamParser: Sendable {
             let byte = bytes[index]
             var count = 1
             switch state {
-            case .count, .size: try readLine(byte, at: offset + index)
+            case .count, .size: try takeLineByte(byte, at: offset + index)
             case .argument(let remaining):
                 count = min(remaining, bytes.count - index)
                 if budget >= 0 { arguments[arguments.count - 1] += bytes[index..<index + count] }
@@ -69,7 +69,7 @@ public struct StreamParser: Sendable {
         return commands
     }
 
-    private mutating func readLine(_ byte: UInt8, at offset: Int) throws(ReplicationError) {
+    private mutating func takeLineByte(_ byte: UInt8, at offset: Int) throws(ReplicationError) {
         guard byte == UInt8(ascii: "\n") else {
             guard line.count < Self.lineSizeMax else { throw Self.malformed(at: offset) }
             return line.append(byte)

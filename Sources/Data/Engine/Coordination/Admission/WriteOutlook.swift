@@ -123,11 +123,11 @@ struct WriteOutlook {
     }
 }
 
-extension Routing {
-    /// Whether the write needs a majority in each region, and one cannot be reached.
+extension Request {
+    /// Whether its write needs a majority in each region, and one cannot be reached.
     @inline(__always)
-    func lacksRegion(for request: Request, _ replicas: ReplicaSet) -> Bool {
+    func lacksRegion(of replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool {
         replicas.remote != nil
-            && regionShortfall(of: replicas, isEach: request.consistency.isEach) != nil
+            && context.routing.regionShortfall(of: replicas, isEach: consistency.isEach) != nil
     }
 }

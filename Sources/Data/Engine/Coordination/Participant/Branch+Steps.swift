@@ -107,7 +107,7 @@ extension Branch {
         let (replicas, size) = (locks.replicas, staged.base.payloadSize)
         guard hasWrites,
             !context.routing.unreachedPlaces(of: replicas).isEmpty
-                || context.routing.lacksRegion(for: request, replicas)
+                || request.lacksRegion(of: replicas, context)
         else { return nil }
         return WriteOutlook(request, needs, size: size, replicas, &context).unreachableError
     }

@@ -27,7 +27,7 @@ extension Replies {
             respond(to: request.origin, .error("TRYAGAIN", .notDone, text), &context)
             return true
         }
-        guard !unreached.isEmpty || context.routing.lacksRegion(for: request, replicas),
+        guard !unreached.isEmpty || request.lacksRegion(of: replicas, context),
             let reply = WriteOutlook(request, needs, size: size, replicas, &context)
                 .unreachableError
         else { return false }
