@@ -96,8 +96,8 @@ import Testing
                 && !$0.categories.isDisjoint(with: [.read, .write, .pubsub])
         }
         let known = """
-            dapply \
-            dbsize dcall dglobal dkeys|aggregate dkeys|cancel dkeys|delete dkeys|expire dkeys|hot \
+            dapply dbsize dcall dchanges \
+            dglobal dkeys|aggregate dkeys|cancel dkeys|delete dkeys|expire dkeys|hot \
             dkeys|jobs dkeys|mapreduce dkeys|status \
             flushall flushdb function|delete function|flush function|load \
             function|restore keys pubsub|channels \

@@ -118,6 +118,20 @@ struct PagedCollectionTests {
         #expect(site.object.residentSize < 64 << 10)
     }
 
+    @Test func `a concurrent type that has only deltas is folded after a restart`() throws {
+        var (stored, other) = (PagedSite(leaderboard(100), isTiny: false), Site(2))
+        other.add("x")
+        try stored.site.take(other)
+        var writes = PageWrites(batch: 1)
+        let changes = try #require(CellChanges(from: stored.paged.object, to: stored.site.object))
+        let isStored = stored.paged.store(stored.site.object, changes, into: &writes)
+        stored.commit(writes)
+        var paged = try stored.reopened()
+        #expect(isStored && paged.deltaCount == 1)
+        let isFolded = paged.fold(into: &writes)
+        #expect(isFolded && paged.object.encoded() == stored.site.object.encoded())
+    }
+
     @Test func `a new collection is stored without a copy of its nodes`() throws {
         let site = leaderboard(500)
         let (stored, tree) = (PagedSite(site, isTiny: false), site.object.tree(.sortedSet))

@@ -55,7 +55,10 @@ public struct PagedCollection: Sendable {
         self.init(generation: outline.cellGeneration ?? 0, prefix: prefix, cache)
         do throws(DecodingError) {
             try readRoot()
-            object = outline.filled { type in folded.first { $0.type == type } }
+            // A type that a concurrent write has added may have only deltas so far.
+            object = outline.filled { type in
+                folded.first { $0.type == type } ?? CellTable(type, pages: version)
+            }
             while deltaCount < outline.deltaCount ?? 0, !isCorrupt {
                 let record = cache.read(file.key(.delta, UInt64(deltaCount))) ?? []
                 var reader = try ByteReader(checking: record, in: record.indices)
