@@ -16,6 +16,8 @@ QUERIES = {
     "/v1/explain": "?key=cache:k", "/v1/repair": "?partitions", "/v1/forget": "?nodes=3",
     "/v1/remove": "?nodes=3", "/v1/recover": "?nodes=3",
 }  # fmt: skip
+# It needs a second region, and has the fields of /v1/forget.
+UNSAMPLED = "/v1/regions/forget"
 # Their names depend on the commands that have run.
 TRANSIENT_INFO = re.compile(r"cmdstat_|errorstat_|latency_percentiles_")
 
@@ -89,7 +91,7 @@ def _sample(node: Node) -> set[str]:
         # No route takes PATCH, so the response lists the methods that it does take.
         methods = node.request("PATCH", path)[1].split(", ")
         lines |= {f"route {method} {path}" for method in methods}
-        if path.startswith("/v1") and "GET" in methods:
+        if path.startswith("/v1") and "GET" in methods and path != UNSAMPLED:
             body = node.get(path + QUERIES.get(path, ""))
             lines |= {f"json {path} {field}" for field in _fields(body, "")}
     text = node.request("GET", "/metrics")[2]
