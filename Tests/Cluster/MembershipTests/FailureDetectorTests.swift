@@ -227,10 +227,10 @@ import Testing
             for accuser in accusers {
                 watch.hear(Rumour(node(8), .suspect, incarnation: 1, accuser: node(accuser)))
             }
-            // Its own probe would be a confirmation.
+            // Its own probe would be a confirmation, so all seven turns go to another member.
             watch.detector.localRound = ProbeRound()
             var random = SeededRandom(seed: 1)
-            watch.detector.localRound.insert(node(2), using: &random)
+            for _ in 2...8 { watch.detector.localRound.insert(node(2), using: &random) }
             return watch.wait(msMax: 20_000) { $0.liveness(8) == .dead }
         }
         let alone = lasts(accusers: [2])
