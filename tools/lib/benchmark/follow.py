@@ -39,6 +39,8 @@ class Migration:
         self.follower = programs.start([
             self.dump, "follow", "--node", address(self.cluster), "--spool", self.spool,
             f"redis://{address(self.redis)}"], directory)
+        # The first mark may be anywhere in the snapshot. The second follows it.
+        self.catch_up()
         self.catch_up()
         self.copy_seconds = time.monotonic() - start
 
