@@ -90,9 +90,12 @@ class Migrating(unittest.TestCase):
         return run(DUMP, name, "--spool", self.spool, *options, status=status)
 
     def catch_up(self, source: Redis, node: Node | None = None) -> None:
-        mark = call_cluster(source.port, "INCR", "mark")
         reader = node or self.nodes[0]
-        self.follower.wait_for("the follower", lambda: int(reader.call("GET", "mark") or 0) == mark)
+        # The first mark may be anywhere in the snapshot. The second follows it.
+        for _ in range(2):
+            mark = call_cluster(source.port, "INCR", "mark")
+            self.follower.wait_for(
+                "the follower", lambda n=mark: int(reader.call("GET", "mark") or 0) == n)
 
     def cut_over(self, *options: object) -> str:
         output = self.tool("cutover", *PATIENCE, *options)
