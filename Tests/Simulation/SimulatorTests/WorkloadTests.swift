@@ -11,4 +11,8 @@ import Testing
     func `linearizable keys are strictly serializable under faults`(seed: UInt64) throws {
         #expect(try SimulationResult(logging: seed).findings == [])
     }
+
+    @Test func `a replica that is cut off removes no field that was renewed elsewhere`() throws {
+        #expect(try SimulationResult(running: 1_100_034).findings == [])
+    }
 }

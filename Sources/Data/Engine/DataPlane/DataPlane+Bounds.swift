@@ -70,10 +70,14 @@ extension DataPlane {
     }
 
     /// A linearizable key's leader removes expired fields by itself.
+    ///
+    /// The removal would beat a renewal that it has not seen, so a side of a network partition
+    /// sweeps only with a majority of the primaries in every region.
     mutating func sweep(_ key: ObjectKey) {
         let replicas = context.routing.replicas(of: key)
         guard replicas.isServedHere, !context.routing.access(to: key).isLogged,
-            !coordination.isLeaving
+            !coordination.isLeaving,
+            context.routing.regionShortfall(of: replicas, isEach: true) == nil
         else { return }
         submit(.sweep, on: key, as: .eviction(0), replicas)
     }
@@ -83,6 +87,7 @@ extension DataPlane {
     ) {
         var quorums = context.routing.keyspaces.quorums(of: key.bytes) ?? Quorums()
         (quorums.r, quorums.w) = (quorums.r ?? .quorum, quorums.w ?? .quorum)
+        if case .eviction(0) = origin { quorums.pr = .quorum }
         let consistency = Consistency(r: 1, w: 1, timeoutMs: context.settings.requestTimeoutMs)
             .replaced(by: quorums).among(replicas.primaries)
         coordination.submit(
