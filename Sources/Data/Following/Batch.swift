@@ -153,7 +153,7 @@ public struct BatchQueue: Sendable {
 /// waits for the last batch, and a busy cluster cannot commit a large one within its timeouts.
 public struct BatchGoal: Sendable {
     private static let counts = 32...8192
-    /// A batch may take this long, and twice as long before the goal is lowered.
+    /// The goal grows while batches take less than this, and shrinks above twice as much.
     private static let durationMs = 1000
 
     public private(set) var count = 256
