@@ -197,6 +197,14 @@ struct DotLedger {
         if !flushStamps.contains(stamp) { flushStamps.append(stamp) }
     }
 
+    /// Whether a flush has removed the first of two writes, but not the second.
+    func hasFlush(between first: Dot, and second: Dot, of key: ObjectKey) -> Bool {
+        guard let from = fact(key, first)?.stamp, let to = fact(key, second)?.stamp else {
+            return false
+        }
+        return flushStamps.contains { from.rawValue <= $0 && $0 < to.rawValue }
+    }
+
     mutating func takeViolations() -> [String] {
         defer { violations = [] }
         return violations

@@ -3,6 +3,7 @@ enum Excuse: String, CaseIterable {
     case availableMode = "available mode"
     case orderedUnderFaults = "ordered mode during faults"
     case flushed = "concurrent flush"
+    case repeatedAfterFlush = "write repeated after a flush"
     case copiesLost = "acknowledged copies lost"
     case logMajorityLost = "majority of a log lost"
     case nearDeadline = "close to the deadline"
@@ -61,6 +62,11 @@ enum Excuse: String, CaseIterable {
             ("consistency.md", "Stays writable. Commands may race, and their writes merge.")
         case .flushed:
             ("internals/testing.md", "A write that overlaps a flush may survive it or not.")
+        case .repeatedAfterFlush:
+            (
+                "consistency.md",
+                "A write that is ordered after it may also have been visible before it."
+            )
         case .copiesLost: ("consistency.md", "each affected node can lose one interval of writes")
         case .logMajorityLost:
             ("linearizable.md", "forgetting a majority of a partition's replicas")

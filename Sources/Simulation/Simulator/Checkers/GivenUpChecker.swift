@@ -33,8 +33,13 @@ final class GivenUpChecker: Checker {
             return scene.excuse(self, .ambiguousWrite)
         }
         cases += 1
-        if let other = dots.first(where: { $0.actor.node != first.actor.node }) {
-            let nodes = "nodes \(first.actor.node) and \(other.actor.node)"
+        for (earlier, later) in zip(dots, dots.dropFirst())
+        where earlier.actor.node != later.actor.node {
+            guard !ledger.hasFlush(between: earlier, and: later, of: operation.key) else {
+                scene.excuse(self, .repeatedAfterFlush)
+                continue
+            }
+            let nodes = "nodes \(earlier.actor.node) and \(later.actor.node)"
             scene.fail(self, "\(operation.text) was carried out by \(nodes)")
         }
         guard let endedNs = operation.endedNs,

@@ -31,7 +31,7 @@ extension Plan {
     /// From a generator of its own. Runs with other injected bugs keep their recorded seeds.
     mutating func drawConsumer(_ mistake: Mistake) {
         var apart = SeededRandom(seed: options.seed ^ 0x6368_616E_6765_73)
-        if case .none = mistake, options.featureLevel >= .changeStream, options.regions == nil {
+        if case .none = mistake, options.featureLevel >= .changeStream {
             workloads?.followsChanges = apart.oneIn(2)
             workloads?.mayTrimChanges = true
         }

@@ -387,6 +387,8 @@ final class Simulation {
         guard compares() else { return }
         workloads?.readAll()
         readEverything()
+        // Repairing a corrupt copy adds an event, and reads carry none to other regions.
+        if regions != nil, !isBroken, !compares() { return }
         scanner.finish()
         for index in 1...cluster.nodes.count { cluster.sweep(index) }
         cluster.wait(ms: 500)

@@ -78,7 +78,8 @@ final class ChangeConsumer {
     }
 
     private func connect() {
-        guard let node = cluster.members.randomElement(using: &random) else { return }
+        // A cursor belongs to one region.
+        guard let node = cluster.members(in: 0).randomElement(using: &random) else { return }
         var wanted = ConsistencyOverride()
         (wanted.quorums.r, wanted.quorums.pr) = (.quorum, .quorum)
         connection = cluster.connect(
