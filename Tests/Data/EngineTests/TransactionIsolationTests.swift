@@ -105,6 +105,28 @@ import Testing
         #expect(try test.ask("PEXPIRETIME a") == test.ask("PEXPIRETIME z"))
     }
 
+    @Test(arguments: [1, 3], [ConsistencyMode.ordered, .linearizable])
+    func `an undeclared key expires together with a declared one`(nodes: Int, mode: ConsistencyMode)
+        throws
+    {
+        let test = try SessionCluster(nodes: nodes) { $0.consistency = $0.consistency.among(nodes) }
+        test.setKeyspace("k", mode: mode)
+        try test.ask("MULTI; SET ka v PX 500; SET kb v PX 500; EXEC")
+        let reply = try test.ask("[PERSIST ka, SLEEP 1000, PERSIST kb]")
+        #expect(reply == .array([.integer(0), .ok, .integer(0)]))
+        #expect(try test.ask("EXISTS ka kb") == .integer(0))
+    }
+
+    @Test func `a transaction reads a key whose expired value one replica has dropped`() throws {
+        let test = try SessionCluster()
+        try test.ask("SET ka v PX 100; SET kb v PX 100")
+        test.cluster.wait(ms: 300)
+        test.cluster.crash(3, losesPower: false)
+        test.cluster.sweep(1)
+        test.cluster.wait(ms: 300)
+        #expect(try test.ask("[GET ka, GET kb, INCR kc]") == .array([.null, .null, .integer(1)]))
+    }
+
     @Test(arguments: [
         ("HSET k a 1 b 2; HPEXPIRE k 300 FIELDS 1 a", "PING", true),
         ("HSET k a 1 b 2; HPEXPIRE k 9000 FIELDS 1 a", "PING", false),

@@ -12,7 +12,7 @@ public final class TransactionStep: Sendable, Equatable {
         ///
         /// - Parameter mayWait: whether to wait for another transaction, or to reply `busy`.
         case begin(leaseMs: UInt32, mayWrite: Bool, mayWait: Bool)
-        /// Run this on the branch. Replies with its reply, and 1 if the branch has writes.
+        /// Run this on the branch. Replies with its reply, and the branch's flags.
         ///
         /// - Parameter command: the name of the client's command that it is a part of.
         case run(Operation, command: String)
@@ -30,6 +30,11 @@ public final class TransactionStep: Sendable, Equatable {
         /// this shard is the only replica of them all.
         case commitTogether([ObjectKey])
     }
+
+    /// The branch has writes.
+    public static let writesFlag: Int64 = 1
+    /// The branch has kept a later time than `nowMs`, which would revive what has expired.
+    public static let laterClockFlag: Int64 = 2
 
     /// Another transaction has the key.
     public static let busy = Reply.error("TXBUSY", .notDone, "another transaction has the key")

@@ -190,8 +190,8 @@ struct Coordination: Sendable {
         switch message {
         case .same(let id) where FlightKind(of: id) == .validation:
             participant.noteValidation(id, isSame: true, by: node, &replies, &context)
-        case .differs(let id, _) where FlightKind(of: id) == .validation:
-            participant.noteValidation(id, isSame: false, by: node, &replies, &context)
+        case .differs(let id, let record) where FlightKind(of: id) == .validation:
+            participant.noteValidation(id, copy: record, by: node, &replies, &context)
         case .same(let id):
             noteRead(id, .same, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)

@@ -89,6 +89,11 @@ final class RequestPlanner {
         } ?? false
     }
 
+    /// Whether one of the keys is in a keyspace whose writes wait for other regions.
+    func needEachRegion(_ keys: some Sequence<ObjectKey>) -> Bool {
+        scopes != nil && keys.contains { keyspaces.quorums(of: $0.bytes)?.w == .each }
+    }
+
     func firstLinearizable(of keys: [ObjectKey]) -> ObjectKey? {
         hasLinearizableKeys ? keys.first { mode(TransactionKey($0)) == .linearizable } : nil
     }

@@ -75,6 +75,12 @@ extension Driver {
     /// Locks keys that a running member has met. If one is busy, the next attempt waits for it, so
     /// that the transaction's clock is read after all waits.
     func lockUndeclared(_ keys: [Int], then next: @escaping () -> Void) {
+        // The other members must not wait for the WAN.
+        if group.members.count > 1, !group.first.needsEachRegion,
+            desk.planner.needEachRegion(keys.lazy.map { [group] in group.keys.keys[$0] })
+        {
+            return dissolve()
+        }
         let startNs = desk.loop.readMonotonicNs()
         tryLocks(keys) { [self] busy in
             guard busy.isEmpty else { return restart() }

@@ -47,6 +47,9 @@ final class Driver {
     private var startedNs: UInt64 = 0
     /// The time that all commands see; 0 before the locks are held, and below feature level 4.
     private var nowMs: UInt64 = 0
+    /// Whether an undeclared key has expired between `nowMs` and its lock. The attempt is then
+    /// void, but continues, so that the next one can lock all its keys before it reads the clock.
+    private var hasTwoClocks = false
     private var writtenSize = 0
     /// Nil until an attempt has met a full disk.
     private var balance: SpaceBalance?
@@ -141,6 +144,9 @@ final class Driver {
             guard calls.contains(where: { !group.keys.values[$0.key].isHeld }) else {
                 return send(calls)
             }
+            for call in calls where nowMs != 0 && !group.keys.values[call.key].isHeld {
+                group.keys.values[call.key].isLockedLate = true
+            }
             lockUndeclared(calls.map(\.key)) { self.send(calls) }
         case .later:
             let resume = { self.desk.scheduler.rest { self.run() } }
@@ -149,6 +155,7 @@ final class Driver {
         case .outOfOrder: restart()
         case .separate(_, let reply?) where group.members.count == 1: end(reply)
         case .separate: dissolve()
+        case .finished where hasTwoClocks && !desk.isFollowing: fail(TransactionStep.lost)
         case .finished where balance?.mayCommit == false: end(TransactionStep.diskFull)
         case .finished:
             if group.startedCount < group.members.count { dismiss { _ in true } }
@@ -168,12 +175,16 @@ final class Driver {
         desk.batches.send(items, for: sender) { [self] replies in
             var (results, areDirty) = (replies, [Bool](repeating: false, count: calls.count))
             for index in calls.indices {
-                guard case .array(let parts) = replies[index], parts.count >= 2 else {
-                    return fail(replies[index])
-                }
+                guard case .array(let parts) = replies[index], parts.count >= 2,
+                    case .integer(let flags) = parts[1]
+                else { return fail(replies[index]) }
                 let key = calls[index].key
                 balance?.note(parts[2...], of: key)
-                if case .integer(1) = parts[1] {
+                if flags & TransactionStep.laterClockFlag != 0, group.keys.values[key].isLockedLate
+                {
+                    hasTwoClocks = true
+                }
+                if flags & TransactionStep.writesFlag != 0 {
                     areDirty[index] = true
                     if !exchange(&group.keys.values[key].isDirty, with: true) {
                         written.append(key)
@@ -259,7 +270,7 @@ final class Driver {
         group.restart()
         releaseAll { [self] in
             (id, group.keys) = (desk.janitor.nextID(), KeyTable())
-            (written, writtenSize, nowMs, hasBegun) = ([], 0, 0, false)
+            (written, writtenSize, nowMs, hasBegun, hasTwoClocks) = ([], 0, 0, false, false)
             (sender.consistency, isCommitting) = (group.first.consistency, false)
             if balance != nil { balance = SpaceBalance() }
             start()

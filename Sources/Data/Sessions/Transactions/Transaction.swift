@@ -43,6 +43,7 @@ final class Transaction {
     let isLinearizable: Bool
     /// See `RequestPlanner.areLocal`.
     let isLocal: Bool
+    let needsEachRegion: Bool
     /// Set if the body has scripts.
     var script: ScriptTransaction?
     /// Whether the body runs key by key if it cannot be atomic.
@@ -71,6 +72,7 @@ final class Transaction {
         self.consistency = consistency.map(session.consistency.overridden) ?? session.consistency
         isLinearizable = session.desk.planner.firstLinearizable(of: keys) != nil
         isLocal = session.desk.planner.areLocal(keys)
+        needsEachRegion = session.desk.planner.needEachRegion(keys)
         isLong = keys.count > 4 * TransactionGroup.keysMax || size > 16 * TransactionGroup.bytesMax
         // `NOLOOP` must know whose write it is.
         isAlone = isLong || session.tracking != nil
@@ -85,6 +87,7 @@ final class Transaction {
     func mayShareDriver(with other: Transaction) -> Bool {
         !isAlone && !other.isAlone && consistency == other.consistency
             && isLinearizable == other.isLinearizable && isLocal == other.isLocal
+            && needsEachRegion == other.needsEachRegion
     }
 
     func restart() {

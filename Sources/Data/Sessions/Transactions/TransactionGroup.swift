@@ -27,6 +27,8 @@ final class TransactionGroup {
         /// Whether it may have a branch, and whether that has writes.
         var isHeld = false
         var isDirty = false
+        /// Whether it was locked after the transaction's clock was read.
+        var isLockedLate = false
         /// The last member that has used it, and the last started one that has declared it.
         fileprivate(set) var user: Int32 = -1
         fileprivate var owner: Int32 = -1

@@ -19,7 +19,7 @@ extension Branch {
             request.operation.kind == .read,
             request.operation.workload(onValueOf: 1) > 0
         {
-            return .array([TransactionStep.repliesTooLarge, .integer(hasWrites ? 1 : 0)])
+            return .array([TransactionStep.repliesTooLarge, flags])
         }
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
@@ -67,7 +67,7 @@ extension Branch {
                 result = TransactionStep.repliesTooLarge
             }
         }
-        var parts = [result, .integer(hasWrites ? 1 : 0)]
+        var parts = [result, flags]
         if request.usesReserve {
             parts += [.integer(Int64(growth)), .integer(needsReserve ? 1 : 0)]
         }

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletObjects
 internal import MartletPlacement
+internal import MartletRESP
 internal import MartletRecords
 
 /// One key of a `Transaction`, at the coordinator that has locked it.
@@ -11,8 +12,12 @@ struct Branch: Sendable {
     var staged: StagedObject
     /// The time that its commands see: as in Redis, no key expires during a transaction.
     var nowMs: UInt64
+    /// Whether something expired between the transaction's time and this key's lock.
+    var hasLaterClock = false
     let startedNs: UInt64
     var expiresNs: UInt64
+    /// No earlier than the expiry that a partition log has removed just before the lock; or 0.
+    var loggedExpiryMs: UInt64 = 0
     /// Its writes, once it is prepared.
     var record: [UInt8]?
     var isRecovering = false
@@ -39,9 +44,17 @@ struct Branch: Sendable {
     /// Takes the transaction's clock, unless that would revive what had expired when the key was
     /// locked.
     mutating func setClock(_ ms: UInt64) {
-        if ms >= nowMs || ms > 0 && !staged.base.hasExpired(afterMs: ms, untilMs: nowMs) {
-            nowMs = ms
-        }
+        guard ms > 0 else { return }
+        hasLaterClock =
+            ms < loggedExpiryMs || ms < nowMs && staged.base.hasExpired(afterMs: ms, untilMs: nowMs)
+        if !hasLaterClock { nowMs = ms }
+    }
+
+    /// What the reply to a `run` step says about it.
+    var flags: Reply {
+        .integer(
+            (hasWrites ? TransactionStep.writesFlag : 0)
+                | (hasLaterClock ? TransactionStep.laterClockFlag : 0))
     }
 
     var key: ObjectKey { staged.entry.key }

@@ -1,3 +1,4 @@
+internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletMembership
@@ -13,6 +14,8 @@ struct Validation: InFlight {
     let origin: Request.Origin
     let replicas: ReplicaSet
     let deadlineNs: UInt64
+    /// The writes that the branch has read.
+    let seen: CausalContext
     /// How many more primaries must agree.
     var missing: Int
     var awaited: PlaceSet
@@ -24,7 +27,8 @@ struct Validation: InFlight {
 ///
 /// A replica that was paused or cut off lacks the lock, and coordinates a plain `SET` without it.
 /// The transaction could then see that client's next write, but not this one. An acknowledged write
-/// is on a replica of every read quorum, so a quorum of equal digests rules that out.
+/// is on a replica of every read quorum, so a quorum without further writes rules that out.
+/// Digests alone would not do: each replica drops an expired value in its own time.
 extension Participant {
     @inline(never)
     mutating func validate(
@@ -32,15 +36,16 @@ extension Participant {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (replicas, fingerprint) = (branch.locks.replicas, branch.staged.base.fingerprint)
-        let own = store.peek(branch.key).map { handle in
-            store.withObject(handle) { $0.fingerprint }
+        let seen = branch.staged.base.context
+        let isOwnUnchanged = store.peek(branch.key).map { handle in
+            store.withObject(handle) { seen.includes($0.context) }
         }
-        guard own ?? fingerprint == fingerprint else {
+        guard isOwnUnchanged != false else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
         // The entry may have been evicted.
         let countsOwn =
-            own != nil
+            isOwnUnchanged != nil
             || !store.mayHaveChanged(
                 branch.key.position, batch: .max, sinceNs: branch.startedNs, context)
         let bounded = request.consistency.bounded(by: replicas.primaries)
@@ -52,7 +57,8 @@ extension Participant {
         let round = Validation(
             origin: request.origin, replicas: replicas,
             deadlineNs: context.now.monotonicNs + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
-            missing: needed - (countsOwn ? 1 : 0), awaited: awaited, isRequired: isStrict)
+            seen: seen, missing: needed - (countsOwn ? 1 : 0), awaited: awaited,
+            isRequired: isStrict)
         guard round.missing > 0, !awaited.isEmpty else { return finish(round, &replies, &context) }
         let check = PeerMessage.check(
             id: validations.insert(round), key: PeerKey(branch.key), fingerprint: fingerprint,
@@ -60,6 +66,18 @@ extension Participant {
         for place in 0..<replicas.primaries where awaited.contains(place) {
             context.send(check, to: replicas.nodes[place], about: replicas)
         }
+    }
+
+    /// A replica has responded with another digest.
+    @inline(never)
+    mutating func noteValidation(
+        _ id: UInt64, copy record: [UInt8], by node: NodeNumber, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) {
+        guard let seen = validations[id]?.seen else { return }
+        let theirs = record.isEmpty ? Object() : try? Object(headOfSent: record)
+        let isSame = theirs.map { seen.includes($0.context) } ?? false
+        noteValidation(id, isSame: isSame, by: node, &replies, &context)
     }
 
     /// - Parameter isSame: nil if the replica has failed.

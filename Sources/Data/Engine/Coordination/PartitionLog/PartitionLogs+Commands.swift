@@ -172,11 +172,12 @@ extension PartitionLogs {
         _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Coordination.Step {
-        var last = pending
+        var (last, expiryMs) = (pending, UInt64(0))
         // Another leader's clock may be slower.
         var removal = staged.base.removalOfExpired(nowMs: context.ttlClockMs)
         if injected(.expiresWithoutLogging) { removal = nil }
         if let removal, !staged.base.isVacated {
+            expiryMs = min(staged.base.deadlineMs ?? .max, context.ttlClockMs)
             stage(.plain(removal), in: &staged, nowMs: context.ttlClockMs, &context)
             guard let entry = log(staged, partition, &store, &context) else {
                 return .wait(.retry)
@@ -186,7 +187,8 @@ extension PartitionLogs {
         }
         if command.request.locking == .claims {
             beginLock(
-                command, staged, after: last, partition, branches, &queues, &replies, &context)
+                command, staged, after: last, expiryMs: expiryMs, partition, branches, &queues,
+                &replies, &context)
         } else {
             evaluateLogged(
                 command, &staged, after: last, partition, &queues, &replies, &store, &context)

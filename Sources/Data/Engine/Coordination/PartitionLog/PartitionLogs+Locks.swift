@@ -20,7 +20,7 @@ extension PartitionLogs {
     private static let (scanNsPerLock, moveNsPerLock): (UInt64, UInt64) = (20_000, 400_000)
 
     mutating func beginLock(
-        _ command: PendingCommand, _ staged: StagedObject, after last: UInt64,
+        _ command: PendingCommand, _ staged: StagedObject, after last: UInt64, expiryMs: UInt64,
         _ partition: PartitionID, _ branches: Branches, _ queues: inout KeyQueues,
         _ replies: inout Replies, _ context: inout ShardContext
     ) {
@@ -42,7 +42,7 @@ extension PartitionLogs {
             locks: HeldLocks(
                 round: 0, replicas: context.routing.logReplicas(of: partition), places: .init()),
             staged: staged, nowMs: context.now.wallMs, startedNs: context.now.monotonicNs,
-            expiresNs: expiresNs)
+            expiresNs: expiresNs, loggedExpiryMs: expiryMs)
         all[partition.index].state?.locks[key] = .init(
             key: key, id: claim.id, branch: branch, expiresNs: expiresNs)
         lockCount += 1
