@@ -93,6 +93,13 @@ public struct Glob: Sendable, Equatable {
         return place == parts.count || place == parts.count - 1 && parts[place] == .star
     }
 
+    /// Whether some text that begins with `prefix` may match.
+    public func mayMatch(prefix: ArraySlice<UInt8>) -> Bool {
+        let head = parts.prefix { $0 != .star }
+        return (head.count < parts.count || prefix.count <= head.count)
+            && zip(head, prefix).allSatisfy { isMatch($0, $1) }
+    }
+
     private func isMatch(_ part: Part, _ byte: UInt8) -> Bool {
         switch part {
         case .star: false

@@ -35,7 +35,19 @@ extension AOFCommand {
     /// Of a command that Martlet lacks. Those of modules nearly always begin with their key.
     var presumedKeys: [[UInt8]] {
         let keyless = ["swapdb", "cluster", "trimslots", "eval", "evalsha", "function"]
-        return keyless.contains(name) ? [] : Array(arguments.dropFirst().prefix(1))
+        guard !keyless.contains(name) else { return [] }
+        return Array(arguments.dropFirst(name == "pfdebug" ? 2 : 1).prefix(1))
+    }
+
+    /// How the keys begin that a `SORT` reads through `BY` and `GET`.
+    var lookupPrefixes: [ArraySlice<UInt8>] {
+        guard name == "sort" else { return [] }
+        return arguments.indices.dropFirst(3).compactMap { index in
+            guard ["by", "get"].contains(keyword(at: index - 1)) else { return nil }
+            return arguments[index].firstIndex(of: UInt8(ascii: "*")).map {
+                arguments[index][..<$0]
+            }
+        }
     }
 
     /// The arguments after `FUNCTION`. The command has succeeded on the source, so replacing a

@@ -29,5 +29,9 @@ public struct KeySelection: Sendable {
 
     public func excludes(_ key: [UInt8]) -> Bool { exclusions.contains { $0.matches(key) } }
 
+    func mayExcludeKey(withPrefix prefix: ArraySlice<UInt8>) -> Bool {
+        exclusions.contains { $0.mayMatch(prefix: prefix) }
+    }
+
     public func includes(_ key: [UInt8]) -> Bool { owns(key) && !excludes(key) }
 }

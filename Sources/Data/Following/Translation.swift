@@ -63,6 +63,8 @@ public enum Translation: Sendable, Equatable {
             self = .refused(reason: "\(name) in database \(database)", key: included)
         } else if command.splitting?.start != 1, keys.contains(where: selection.excludes) {
             self = .refused(reason: "\(name) also uses an excluded key", key: included)
+        } else if command.lookupPrefixes.contains(where: selection.mayExcludeKey) {
+            self = .refused(reason: "\(name) may read an excluded key", key: keys.last)
         } else {
             command.makeExpiryAbsolute(nowMs: Int64(clamping: arrivalMs))
             command.removeLimitOfExactTrim()

@@ -17,6 +17,8 @@ public enum Signal: CaseIterable, Sendable {
     /// Makes a write to a closed connection an error instead of the end of the process. To be
     /// called first of all.
     public static func ignoreBrokenPipes() { signal(SIGPIPE, SIG_IGN) }
+
+    public static func ignoreHangUps() { signal(SIGHUP, SIG_IGN) }
 }
 
 /// Tells a loop about one kind of signal instead of letting it end the process. Confined to its

@@ -40,6 +40,19 @@ import Testing
                 == .refused(reason: "RENAME also uses an excluded key", key: Array("k".utf8)))
     }
 
+    @Test(arguments: [
+        ("BY x:*", true), ("GET # GET *->f", true), ("GET x:1*", true), ("BY w:* GET #", false),
+        ("BY x:nosort", false),
+    ])
+    func `SORT does not read excluded keys through patterns`(options: String, isRefused: Bool) {
+        let command = words("SORT l \(options) STORE d")
+        let refusal = Translation.refused(
+            reason: "SORT may read an excluded key", key: Array("d".utf8))
+        #expect(
+            translate(command, KeySelection(exclusions: ["x:*"]))
+                == (isRefused ? refusal : .write([command])))
+    }
+
     @Test func `a key of another shard is left to that one`() {
         // The slots of these keys are 15495 and 3300.
         let selection = KeySelection(slots: [0...8000])

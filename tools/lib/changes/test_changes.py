@@ -21,7 +21,7 @@ from changes.servers import (
 Change = tuple[int, bytes]
 # As docs/changes.md has them.
 SOURCE_RULES = "~* +@read +@connection +info +cluster +multi +exec +watch +unwatch"
-TARGET_RULES = "~* +@connection +info +scan +set +restore +del +cluster|slots"
+TARGET_RULES = "~* +@connection +info +scan +set +restore +del +cluster|slots +cluster|nodes"
 TRANSIENT = ("NOQUORUM", "TRYAGAIN", "CLOCK", "OVERLOADED")
 
 
@@ -339,8 +339,20 @@ class Mirror(Case):
         self.node.control("keyspace", "set", "user:", "changes=24h")
         expected = {key for _, key in write(self.node, "user:", 20)}
         write(self.node, "unjournaled:", 3)
-        self.sandbox.run(*self.mirror, "--once", f"redis://{HOST}:{ports[0]}")
+        url = f"redis://{HOST}:{ports[0]}"
+        first.execute_command("CLUSTER", "SETSLOT", 0, "MIGRATING", second.cluster("MYID"))
+        waiting = self.sandbox.start("mirror.log", *self.mirror, url)
+        wait_until("a retry", lambda: "is migrating slots" in self.sandbox.log("mirror.log"))
+        waiting.kill()
+        waiting.wait()
+        first.execute_command("CLUSTER", "SETSLOT", 0, "STABLE")
+        self.sandbox.run(*self.mirror, "--once", url)
         self.assertEqual({*first.keys(), *second.keys()}, expected | {b"other{b}"})
+
+        # The second run copies nothing.
+        call(self.node.client, "HSETEX", "user:h", "EX", 9000, "FIELDS", 1, "f", "v")
+        for _ in range(2):
+            self.assertIn("their TTLs", self.sandbox.run(*self.mirror, "--once", url, status=3))
         own = f"redis://{HOST}:{self.node.port}"
         self.assertIn("is a node of the cluster", self.sandbox.run(*self.mirror, own, status=1))
 

@@ -369,6 +369,27 @@ class Following(Migrating):
         self.assertEqual(replica.setting(settings[0]), "1000000")
         self.tool("cutover", "--undo")
         self.assertEqual([source.setting(name) for name in settings], ["0", "0"])
+        self.assertIn("was undone", self.tool("cutover", status=1))
+
+    def test_no_cutover_beside_a_promoted_replica(self) -> None:
+        source, node = self.redis(), self.cluster()
+        replica = self.redis("--replicaof", HOST, source.port)
+        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
+        self.assertIn("--spool-max", self.follow(source.url, "--spool-max", 1).wait_for_exit(1))
+        self.follow(source.url)
+        self.catch_up(source)
+        replica.run("REPLICAOF NO ONE; SET k promoted; SET mark 100")
+        wait_for("the replica to leave", lambda: source.info("connected_slaves") == "1")
+        # The next one sees a source without replicas.
+        kill(self.follower.process)
+        self.follow(source.url)
+        self.catch_up(source)
+        for name in ["verify", "cutover"]:
+            self.assertIn(f"{replica.address} is a primary too", self.tool(name, status=1))
+        kill(source.process)
+        self.catch_up(replica)
+        self.cut_over()
+        self.assertEqual(node.call("GET", "k"), b"promoted")
 
     def test_a_failover_and_a_lost_backlog(self) -> None:
         source, node = self.redis(), self.cluster()
@@ -587,6 +608,8 @@ class Slow(Migrating):
             replica.process.send_signal(signal.SIGSTOP)
             self.follower.process.send_signal(signal.SIGCONT)
             wait_for("the fence", lambda: source.setting("min-replicas-to-write") != "0")
+            cutover.send_signal(signal.SIGHUP)
+            self.assertRaises(subprocess.TimeoutExpired, cutover.wait, 0.5)
             kill(cutover)
             replica.process.send_signal(signal.SIGCONT)
 

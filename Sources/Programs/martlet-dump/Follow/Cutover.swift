@@ -40,11 +40,17 @@ final class Cutover {
 
     /// Returns the exit status.
     func run() async throws -> Int32 {
-        // A closed output must not end the process while the source is fenced.
+        // A closed output or terminal must not end the process while the source is fenced.
         Signal.ignoreBrokenPipes()
+        Signal.ignoreHangUps()
         if migration.options.has("--undo") {
             try await undoOnRequest()
             return 0
+        }
+        guard !record.isUndone else {
+            throw Failure.failed(
+                "the cut-over was undone, and the cluster lacks the source's writes since then: to "
+                    + "move again, empty the cluster and use a new spool")
         }
         let target = try await Target(migration.options, migration.state)
         var pauseMs: UInt64?
@@ -136,6 +142,10 @@ final class Cutover {
             }
         }
         try confirmFence(of: primaries, since: ends)
+        // It may have accepted writes before its fence.
+        if let promoted = try replicas.first(where: { try $0.info("replication").isPrimary }) {
+            throw Failure.failed("\(promoted.address) has become a primary during the cut-over")
+        }
         try migration.checkDeadline()
         record.stage = .opening
         try record.save(in: spool)
@@ -155,15 +165,6 @@ final class Cutover {
             guard try !Source.isMigratingSlots(connection) else {
                 throw Failure.failed(
                     "\(connection.address) is migrating slots: wait for that to end")
-            }
-            // After a failover, the former primary may have returned as a primary.
-            if !info.isCluster,
-                let named = try? migration.source.connect(to: migration.source.address).info(),
-                named.isPrimary, named["run_id"] != info["run_id"]
-            {
-                throw Failure.failed(
-                    "the follower follows \(connection.address), but "
-                        + "\(migration.source.address) is a primary too: make it a replica")
             }
         }
     }
@@ -236,7 +237,9 @@ final class Cutover {
 
     /// Throws if a server may have accepted a write after its last offset was read.
     private func confirmFence(of primaries: [Migration.Primary], since ends: [SourceInfo]?) throws {
-        let current = try migration.source.discover(known: migration.state.shards)
+        // Any other server may hang, and prolong the pause.
+        let current = try migration.source.discover(
+            known: migration.state.shards, first: primaries.first?.connection.address)
         var isSame =
             current.map(\.primary) == primaries.map(\.shard.primary)
             && current.map(\.slots) == migration.state.shards.map(\.slots)
@@ -323,6 +326,8 @@ final class Cutover {
                 if record.stage == .opening { record.stage = .finished }
             }
         }
+        record.isUndone = record.stage == .finished
+        try record.save(in: spool)
         try restoreSource()
         guard record.stage == .fencing else {
             return say(

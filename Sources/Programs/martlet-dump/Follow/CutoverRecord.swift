@@ -22,6 +22,8 @@ struct CutoverRecord {
 
     var stage = Stage.fencing
     var settings: [Setting] = []
+    /// Whether the source may have accepted writes again after the cluster had opened.
+    var isUndone = false
 
     static func load(from spool: Spool) throws -> CutoverRecord? {
         try spool.load(fileName) { json in
@@ -34,7 +36,8 @@ struct CutoverRecord {
             }
             guard let stage = json["stage"]?.string.flatMap(Stage.init), settings.count == all.count
             else { return nil }
-            return CutoverRecord(stage: stage, settings: settings)
+            return CutoverRecord(
+                stage: stage, settings: settings, isUndone: json["undone"]?.bool == true)
         }
     }
 
@@ -50,6 +53,9 @@ struct CutoverRecord {
 
     func save(in spool: Spool) throws {
         try spool.save(
-            ["stage": .string(stage.rawValue), "settings": settingsJSON], as: Self.fileName)
+            [
+                "stage": .string(stage.rawValue), "settings": settingsJSON,
+                "undone": .bool(isUndone),
+            ], as: Self.fileName)
     }
 }

@@ -21,6 +21,7 @@ final class Follower: Sendable {
     private static let watchMs: UInt32 = 1000
     /// For how many looks a new slot map must stay the same. Every change costs full syncs.
     private static let steadyCount = 5
+    private static let formerReplicasMax = 8
     private static let shareMin = 4 * Feed.chunkSizeMax
 
     private let options: FollowOptions
@@ -69,6 +70,8 @@ final class Follower: Sendable {
         if !known.isEmpty, source.url.description != state.current.url { try checkSameSource() }
         let target = try await Target(options, state.current)
         var shards = try await inspectSource(known: known, target.limits)
+        // Before the options are kept.
+        _ = try spoolShare(among: shards.count)
         let members = await target.members()
         try state.update { state in
             (state.url, state.options) = (source.url.description, options.kept)
@@ -172,7 +175,9 @@ final class Follower: Sendable {
                 Self.say("\(shard.primary) has replaced \(known.primary) as a primary.")
             }
             try state.update(shard: known.number) {
-                ($0.primary, $0.replicas) = (shard.primary, shard.replicas)
+                let former = $0.replicas.filter { !shard.replicas.contains($0) }
+                $0.primary = shard.primary
+                $0.replicas = shard.replicas + former.prefix(Self.formerReplicasMax)
             }
         }
     }
@@ -204,13 +209,12 @@ final class Follower: Sendable {
 
     // MARK: Following
 
-    private func spoolShare() throws -> Int {
+    private func spoolShare(among count: Int) throws -> Int {
         let names = try FileSystem.names(in: spool.directory)
         let used = names.compactMap { FileSystem.size(of: spool.path($0)) }.reduce(0, +)
         let sizeMax =
             try options.number("--spool-max")
             ?? (FileSystem.freeBytes(at: spool.directory) + used) / 2
-        let count = state.current.shards.count
         guard sizeMax / count >= Self.shareMin else {
             throw Failure.failed(
                 "the spool needs at least \(count * Self.shareMin) bytes, but has \(sizeMax): "
@@ -220,7 +224,7 @@ final class Follower: Sendable {
     }
 
     private func follow(_ target: Target) async throws -> Ending {
-        let share = try spoolShare()
+        let share = try spoolShare(among: state.current.shards.count)
         let feeds = state.current.shards.map { Feed(shard: $0.number, state, sizeMax: share) }
         for feed in feeds {
             Receiver.start(feed, source, psyncCommand: options.value("--psync-command") ?? "PSYNC")

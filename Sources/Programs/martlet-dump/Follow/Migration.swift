@@ -75,9 +75,11 @@ final class Migration {
             let known =
                 state.shards.first { $0.slots == shard.slots }
                 ?? .init(number: 0, slots: shard.slots, primary: shard.primary)
+            let connection = try source.connect(to: shard.primary)
+            if awaitsFollower { try source.requireSolePrimary(connection, of: known) }
             return Primary(
                 shard: known, replicas: shard.replicas, selection: state.selection(of: known),
-                connection: try source.connect(to: shard.primary))
+                connection: connection)
         }
     }
 

@@ -58,6 +58,7 @@ struct Preflight {
                 .filter { $0 != "lua" })
         for (name, values) in info.records("cmdstat_")
         where CommandTable.find(Array(name.utf8)) == nil && !Self.replicationCommands.contains(name)
+            && !name.hasPrefix("cluster|")
         {
             guard let calls = values["calls"].flatMap({ Int($0) }), calls > 0 else { continue }
             commands[name.uppercased().replacing("|", with: " "), default: 0] += calls

@@ -42,8 +42,10 @@ struct Source: Sendable {
     ///
     /// Without Redis Cluster, it is the server that continues the known stream. Only if there is
     /// none is it the one that the URL leads to, which means a full sync.
-    func discover(known: [SpoolState.Shard]) throws -> [Shard] {
-        var candidates = [address] + known.map(\.primary)
+    ///
+    /// - Parameter first: a server to ask in place of the URL's.
+    func discover(known: [SpoolState.Shard], first: SocketAddress? = nil) throws -> [Shard] {
+        var candidates = [first ?? address] + known.map(\.primary)
         var trustedCount = candidates.count
         candidates += known.flatMap(\.replicas)
         var (tried, problems, fallback) = ([SocketAddress](), [any Error](), Shard?.none)
@@ -72,6 +74,22 @@ struct Source: Sendable {
         }
         if let fallback { return [fallback] }
         throw problems.first ?? SourceOutage(description: "\(address) has no primary")
+    }
+
+    /// Throws if a failover has left two primaries, since clients may write to either. A Redis
+    /// Cluster's slot map decides that by itself.
+    func requireSolePrimary(_ primary: SourceConnection, of shard: SpoolState.Shard) throws {
+        let info = try primary.info()
+        guard !info.isCluster else { return }
+        for server in [address] + shard.replicas where server != primary.address {
+            guard let other = try? connect(to: server, timeoutMs: 5000).info(), other.isPrimary,
+                other["run_id"] != info["run_id"],
+                server == address || other.continues(info.replicationID)
+            else { continue }
+            throw Failure.failed(
+                "the follower follows \(primary.address), but \(server) is a primary too: make "
+                    + "the one that clients do not use a replica, or stop it")
+        }
     }
 
     private func clusterShards(_ connection: SourceConnection) throws -> [Shard] {

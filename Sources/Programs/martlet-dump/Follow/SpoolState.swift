@@ -10,6 +10,7 @@ struct SpoolState: Sendable, Equatable {
         let number: Int
         let slots: KeySelection.Slots
         var primary: SocketAddress
+        /// Also former ones, which a failover may have promoted.
         var replicas: [SocketAddress] = []
         /// The number of full syncs that have begun.
         var generation = 0

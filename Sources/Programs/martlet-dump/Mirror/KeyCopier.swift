@@ -18,7 +18,7 @@ final class KeyCopier {
     private(set) var copiedCount = 0
     private(set) var deletedCount = 0
     /// Whether the target lacks something that it cannot store.
-    private(set) var isPartial = false
+    var isPartial = false
     /// Large collections that changed while they were read, and have to be copied again.
     var unsettled: [ChangedKey] = []
 
@@ -44,7 +44,7 @@ final class KeyCopier {
 
     /// Makes the target equal to the cluster within the scopes.
     func copyAll(_ scopes: [Scope], progress: () -> Void) async throws {
-        unsettled = []
+        (unsettled, isPartial) = ([], false)
         for database in options.database.map({ [$0] }) ?? Array(0..<source.count) {
             let prefixes = scopes.filter { $0.database ?? database == database }.map(\.prefix)
             guard !prefixes.isEmpty else { continue }

@@ -5,7 +5,7 @@ internal import MartletPlatform
 
 /// How far a mirror has come, in the file that it continues from.
 ///
-///     {"version": 1, "cursor", "selection", "target", "unsettled": [[database, key]]}
+///     {"version": 1, "cursor", "selection", "target", "unsettled": [[database, key]], "partial"}
 struct MirrorState: Equatable {
     private static let version = 1
     private static let sizeMax = 256 << 20
@@ -18,6 +18,8 @@ struct MirrorState: Equatable {
     let target: String
     /// Large collections that were written to while they were read.
     var unsettled: [ChangedKey]
+    /// See `KeyCopier.isPartial`.
+    var isPartial: Bool
 
     /// Nil if there is no such file.
     static func load(from path: String) throws -> MirrorState? {
@@ -38,13 +40,13 @@ struct MirrorState: Equatable {
         }
         return MirrorState(
             cursor: ChangeCursor(rawValue: cursor), selection: selection, target: target,
-            unsettled: keys)
+            unsettled: keys, isPartial: json["partial"]?.bool == true)
     }
 
     func save(to path: String) throws {
         let json: JSON = [
             "version": .integer(Self.version), "cursor": .string(cursor.rawValue),
-            "selection": .string(selection), "target": .string(target),
+            "selection": .string(selection), "target": .string(target), "partial": .bool(isPartial),
             "unsettled": .array(
                 unsettled.map { [.integer($0.database), .string($0.key.bytes.percentEncoded)] }),
         ]

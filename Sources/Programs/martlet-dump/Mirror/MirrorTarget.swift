@@ -65,6 +65,20 @@ final class MirrorTarget {
         }
     }
 
+    /// Throws if slots have moved since `refresh`, or are moving: a scan can miss their keys.
+    func requireSteadySlots() async throws {
+        guard case let before = slots, !before.isEmpty else { return }
+        _ = try await readSlots()
+        var isSteady = slots == before
+        for primary in primaries {
+            let nodes = try await call(["CLUSTER", "NODES"], at: primary.address).text ?? ""
+            if nodes.contains("->-") { isSteady = false }
+        }
+        guard isSteady else {
+            throw ClientError(.tryAgain, "the target is migrating slots", .notDone)
+        }
+    }
+
     private func primary(at address: String) async throws -> Primary {
         var info: [String: String] = [:]
         for line in try await call(["INFO"], at: address).text?.split(whereSeparator: \.isNewline)

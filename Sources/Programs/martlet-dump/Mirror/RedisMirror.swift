@@ -43,6 +43,10 @@ final class RedisMirror {
         target = MirrorTarget(
             try options.mirror.configuration(for: url), sourceID: source.clusterID)
         copier = KeyCopier(from: source, to: target, options)
+        copier.isPartial = state?.isPartial == true
+        if copier.isPartial {
+            Self.report("warning: hash fields have lost their TTLs at the target")
+        }
     }
 
     static func report(_ text: String) {
@@ -104,6 +108,7 @@ final class RedisMirror {
         try await copier.copy(page.keys)
         var after = before
         (after.cursor, after.unsettled) = (page.cursor, copier.unsettled)
+        after.isPartial = copier.isPartial
         if after != before { try after.save(to: statePath) }
         state = after
         reportIfDue()
@@ -129,10 +134,12 @@ final class RedisMirror {
                 ?? (scope.prefix.isEmpty ? "all keys" : "'\(Key(scope.prefix))'")
         }
         Self.report("copying \(names.joined(separator: ", ")) to \(target.address)")
+        try await target.requireSteadySlots()
         try await copier.copyAll(scopes, progress: reportIfDue)
+        try await target.requireSteadySlots()
         let copied = MirrorState(
             cursor: cursor, selection: selection, target: target.identity,
-            unsettled: copier.unsettled)
+            unsettled: copier.unsettled, isPartial: copier.isPartial)
         try copied.save(to: statePath)
         state = copied
         Self.report("\(counts); following changes")
