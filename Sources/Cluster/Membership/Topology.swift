@@ -98,6 +98,8 @@ public struct Topology: Hashable, Sendable {
         let regions = next.regions
         next.set(before.sections)
         next.regions = regions
+        // The follower writes to the other cluster.
+        next.usedFollower = nil
         let first = Member(number: before.nextNumber, description: member)
         next.members = [first]
         next.nextNumber = NodeNumber(rawValue: first.number.rawValue + 1)

@@ -37,6 +37,13 @@ import Testing
         #expect(topology.fences.allSatisfy { $0 == topology.epoch })
     }
 
+    @Test func `a cluster that is restored as a new one has no follower`() throws {
+        let restored = Topology.founded(
+            by: description(9), clusterID: UniqueID(high: 1, low: 1), n: 3, partitions: 64,
+            after: try cluster(.startFollowing(id)))
+        #expect(!restored.isFollowing)
+    }
+
     @Test func `it needs its feature level and a valid ID`() {
         #expect(throws: TopologyRefusal.self) { try cluster(at: .collections, .startFollowing(id)) }
         for text in ["", "a:b", "a\r\n"] {

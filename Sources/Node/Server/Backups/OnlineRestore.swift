@@ -151,7 +151,7 @@ final class OnlineRestore {
                 replies[index] = reply
                 guard let error = reply.errorLine,
                     attempts >= (error.code == "OOM" ? Self.fullAttemptsMax : Self.attemptsMax)
-                        || ["ERR", "WRONGTYPE", "DISKFULL"].contains(error.code)
+                        || ["ERR", "WRONGTYPE", "DISKFULL", "READONLY"].contains(error.code)
                 else { continue }
                 let key = Self.title(of: commands[index].key.bytes)
                 throw .refused(reason: "key \(key): \(error.text)")
