@@ -16,9 +16,11 @@ public import MartletPlacement
 /// stay where nobody reads it. So it says the same to whoever leads, again and again, and is
 /// released by the first leader who knows that the change will never be made.
 ///
-/// A flush is committed at once. It is answered when all members have adopted it, or after a
-/// time-out with the names of those that have not: these adopt it when they are back, before they
-/// serve. A change of users is answered when all members that are not absent have adopted it, or
+/// A flush is committed at once, or with several regions once each has responded. It is answered
+/// when all members have adopted it, or after a time-out with the names of those that have not:
+/// these adopt it when they are back, before they serve.
+///
+/// A change of users is answered when all members that are not absent have adopted it, or
 /// after the same timeout, so that a client can use it on any node as soon as it has the answer.
 ///
 /// Committing is the log's part: an entry is a step from one topology to the next. Whoever leads
@@ -236,14 +238,30 @@ public struct TopologyAuthority: Sendable {
         do {
             let outcome = try planned(proposal.change)
             guard outcome != topology else { return effects.append(.accept(proposal.id, topology)) }
-            let nodes = members(besides: proposal.change)
-            work = .consulting(
-                proposal, outcome: outcome, waiting: nodes,
-                deadlineNs: now.monotonicNs + timing.prepareNs)
-            resendAtNs = now.monotonicNs + timing.resendNs
-            for node in nodes { effects.append(.inquire(node)) }
+            askMembers(before: outcome, proposal, now: now, into: &effects)
         } catch {
             effects.append(.refuse(proposal.id, reason: error.description))
+        }
+    }
+
+    private mutating func askMembers(
+        before outcome: Topology, _ proposal: Proposal, now: Now,
+        into effects: inout [AuthorityEffect]
+    ) {
+        let nodes = members(besides: proposal.change)
+        work = .consulting(
+            proposal, outcome: outcome, waiting: nodes,
+            deadlineNs: now.monotonicNs + timing.prepareNs)
+        resendAtNs = now.monotonicNs + timing.resendNs
+        for node in nodes { effects.append(.inquire(node)) }
+    }
+
+    /// A region in which at least half of the members are silent.
+    private func unreachableRegion(silent: [NodeNumber]) -> String? {
+        topology.regions.all.map(\.name).first { name in
+            let members = topology.activeMembers.filter { $0.region == name && !$0.isWitness }
+            return !members.isEmpty
+                && 2 * members.count { silent.contains($0.number) } >= members.count
         }
     }
 
@@ -334,6 +352,9 @@ public struct TopologyAuthority: Sendable {
                 answerUnchanged(proposal, now: now, into: &effects)
             } else if topology.movesVnodes(by: proposal.change) {
                 prepare(proposal, outcome: outcome, now: now, into: &effects)
+            } else if case .flush = change, topology.regions.areSeveral {
+                // A region that is cut off keeps serving, and would later lose those writes too.
+                askMembers(before: outcome, proposal, now: now, into: &effects)
             } else if outcome.featureLevel > topology.featureLevel {
                 lastAttempt &+= 1
                 let rounds = Finalization(of: outcome, round: lastAttempt, timing: timing, now: now)
@@ -566,6 +587,15 @@ public struct TopologyAuthority: Sendable {
             // Of nodes that start together, the silent one may have joined a moment ago.
             let isJoin = if case .join = proposal.change { true } else { false }
             refuse(proposal, preparation, reason: reason, isFinal: !isJoin, into: &effects)
+        case .consulting(let proposal, let outcome, let silent, let deadline)
+        where outcome.flushStamp != topology.flushStamp:
+            guard let region = unreachableRegion(silent: silent) else {
+                return append(outcome, proposal, into: &effects)
+            }
+            guard now.monotonicNs >= deadline else { break }
+            work = .idle
+            let reason = "a flush needs every region, but \(region) cannot be reached"
+            effects.append(.refuse(proposal.id, reason: reason))
         case .consulting(let proposal, let outcome, let asked, let deadline):
             let waiting = asked.filter { !absent.contains($0) }
             guard !waiting.isEmpty else { return appendPlan(outcome, proposal, into: &effects) }

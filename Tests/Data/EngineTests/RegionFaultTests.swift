@@ -49,6 +49,30 @@ import Testing
         for node in [1, 4] { #expect(call("SISMEMBER ql e", at: node, cluster) == .integer(1)) }
     }
 
+    @Test func `a local collection is served while it is copied from another region`() throws {
+        let cluster = try makeCluster { $0.bounds.inlineCells = 1 }
+        call("SADD ql a b c", at: 1, cluster)
+        cluster.wait(ms: 200)
+        cluster.setCut(true, around: 1)
+        for batch in 0..<20 {
+            let members = (0..<10).map { "e\(batch).\($0)" }.joined(separator: " ")
+            call("SADD ql \(members)", at: 1, cluster)
+        }
+        cluster.setCut(false, around: 1)
+        var (errors, count) = ([Reply?](), 0)
+        let hasArrived = cluster.wait(msMax: 60_000, stepMs: 50) {
+            count += 1
+            call("SADD ql a", at: 1, cluster)
+            let replies = ["SADD ql own\(count % 5)", "SISMEMBER ql e19.9"].map {
+                call($0, at: 4 + count % 3, cluster)
+            }
+            errors += replies.filter { $0?.isError != false }
+            return replies[1] == .integer(1)
+        }
+        #expect(hasArrived)
+        #expect(errors == [])
+    }
+
     /// The write is on five of nine replicas, and so on two of the six that remain.
     @Test func `lost replicas are dropped only after the others have been compared`() throws {
         let cluster = try makeCluster(regions: 3) { $0.comparesTrees = false }

@@ -4,6 +4,10 @@ public import MartletPlacement
 
 /// The scope of every key. Linearizable keys are global.
 public struct Scopes: Hashable, Sendable {
+    /// Of the keys of `DCALL ONCE`. Two regions could each claim a local token, so only a keyspace
+    /// that names them makes them local.
+    static let tokenPrefix = Array("martlet:once:".utf8)
+
     let defaultScope: Scope
     /// See `Linearizable.databaseBits`.
     let linearizableDatabases: UInt16
@@ -13,9 +17,13 @@ public struct Scopes: Hashable, Sendable {
         guard database != .system, linearizableDatabases >> database.number & 1 == 0 else {
             return .global
         }
-        guard !keyspaces.isEmpty, let index = keyspaces.index(of: key) else { return defaultScope }
+        let isToken = key.starts(with: Self.tokenPrefix)
+        let otherwise = isToken ? .global : defaultScope
+        guard !keyspaces.isEmpty, let index = keyspaces.index(of: key),
+            !isToken || keyspaces.all[index].prefix.count >= Self.tokenPrefix.count
+        else { return otherwise }
         return keyspaces.all[index].mode == .linearizable
-            ? .global : keyspaces.all[index].scope ?? defaultScope
+            ? .global : keyspaces.all[index].scope ?? otherwise
     }
 
     /// Whether some key has another scope there.

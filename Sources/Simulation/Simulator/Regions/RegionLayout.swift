@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletMembership
 internal import MartletPlacement
 
@@ -62,7 +63,11 @@ struct RegionLayout {
 
     /// The changes that make the regions of an empty cluster whose nodes have all joined.
     var founding: [TopologyChange] {
-        (hasRegionKeys ? RegionKey.allCases.map(\.keyspace) : [])
+        // The sessions of `CutPhase` must not need the WAN.
+        let tokens: [TopologyChange] =
+            defaultScope == .local
+            ? [.setKeyspace(prefix: KeyRequest.tokenPrefix, Quorums(), scope: .scope(.local))] : []
+        return (hasRegionKeys ? RegionKey.allCases.map(\.keyspace) + tokens : [])
             + sizes.indices.dropFirst().dropLast(isLastAdded ? 0 : 1).map(adding)
     }
 

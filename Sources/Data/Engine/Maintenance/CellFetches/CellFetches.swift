@@ -75,7 +75,7 @@ struct CellFetches: MaintenanceJob {
         guard let node = rest.outlines.popLast()?.node else {
             return store.finishRepair(of: repair.key, repair.object, &context)
         }
-        guard let generation = store.beginCopy(of: repair.key, &context) else {
+        guard let generation = store.beginCopy(of: repair.key, isRemote: false, &context) else {
             return store.abandonRepair(of: repair.key, Object(), copies: 0, &context)
         }
         let source = CellSource(key: repair.key, node: node)
@@ -117,13 +117,14 @@ struct CellFetches: MaintenanceJob {
             return finish(fetch, delta, &store, &context)
         }
         context.pacer.spend(record.count)
+        let isRemote = fetch.source.isRemote(context)
         switch fetch.stage {
         case .query(let own, let hasSketch):
             let delta = Delta(decoding: record, completedWith: own)
             if delta == nil, !hasSketch {
                 fetch.stage = .query(own: own, hasSketch: true)
             } else if delta == nil, Object.isOutline(record: record.span), !own.isCorrupt,
-                let generation = store.beginCopy(of: fetch.source.key, &context)
+                let generation = store.beginCopy(of: fetch.source.key, isRemote: isRemote, &context)
             {
                 fetch.stage = .copy(generation: generation)
             } else {
@@ -138,7 +139,8 @@ struct CellFetches: MaintenanceJob {
             }
             guard copy.step > Self.unpacedSteps else { break }
             // One long copy of a key is enough.
-            guard store.copies.isFirst(generation, of: fetch.source.key) else {
+            let first = store.copies.arriving(fetch.source.key, includesRemote: isRemote)
+            guard first?.generation == generation else {
                 return finish(fetch, nil, &store, &context)
             }
             guard

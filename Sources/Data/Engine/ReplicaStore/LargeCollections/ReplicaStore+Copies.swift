@@ -12,6 +12,9 @@ struct CollectionCopies: Sendable {
         var localSource: CopySource?
         let startedNs: UInt64
         var untilNs: UInt64
+        /// Whether it brings another region's writes to a local key. This region's requests need
+        /// none of them, and all its replicas may be copying at once, so they continue to serve.
+        var isRemote = false
 
         var generation: UInt64 { copy.pages.generation }
     }
@@ -61,18 +64,18 @@ struct CollectionCopies: Sendable {
         }
     }
 
-    /// Whether no earlier copy of the key is arriving from another replica.
-    func isFirst(_ generation: UInt64, of key: ObjectKey) -> Bool {
-        incoming.first { $0.key == key && $0.localSource == nil && !$0.copy.isComplete }?.generation
-            == generation
+    /// The oldest copy of the key that is arriving from another replica.
+    func arriving(_ key: ObjectKey, includesRemote: Bool) -> Incoming? {
+        incoming.first {
+            $0.key == key && $0.localSource == nil && !$0.copy.isComplete
+                && (includesRemote || !$0.isRemote)
+        }
     }
 
     /// Whether the key has been arriving from another replica for long.
-    func isFarBehind(_ key: ObjectKey, _ now: Now) -> Bool {
-        incoming.contains {
-            $0.key == key && $0.localSource == nil && !$0.copy.isComplete
-                && $0.startedNs + Self.longNs < now.monotonicNs
-        }
+    func isFarBehind(_ key: ObjectKey, includesRemote: Bool = false, _ now: Now) -> Bool {
+        arriving(key, includesRemote: includesRemote)
+            .map { $0.startedNs + Self.longNs < now.monotonicNs } ?? false
     }
 }
 
@@ -80,7 +83,9 @@ extension ReplicaStore {
     // MARK: Receiving
 
     /// Returns the generation of the new copy; nil without room.
-    mutating func beginCopy(of key: ObjectKey, _ context: inout ShardContext) -> UInt64? {
+    mutating func beginCopy(of key: ObjectKey, isRemote: Bool, _ context: inout ShardContext)
+        -> UInt64?
+    {
         guard let pages, context.usesPages, !context.isSpaceLow,
             copies.incoming.count < CollectionCopies.countMax
         else { return nil }
@@ -96,8 +101,9 @@ extension ReplicaStore {
             reusing: earlier ?? suspects.remains(of: key))
         let nowNs = context.now.monotonicNs
         copies.add(
-            .init(key: key, copy: copy, startedNs: nowNs, untilNs: nowNs + CollectionCopies.idleNs),
-            &context)
+            .init(
+                key: key, copy: copy, startedNs: nowNs, untilNs: nowNs + CollectionCopies.idleNs,
+                isRemote: isRemote), &context)
         return generation
     }
 

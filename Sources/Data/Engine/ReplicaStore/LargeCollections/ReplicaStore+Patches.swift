@@ -8,6 +8,12 @@ internal import MartletRecords
 struct CellSource: Sendable, Equatable {
     let key: ObjectKey
     let node: NodeNumber
+
+    /// Whether the key is local, and the replica in another region.
+    func isRemote(_ context: borrowing ShardContext) -> Bool {
+        guard context.routing.regions.isRemote(node) else { return false }
+        return context.isLocal(key)
+    }
 }
 
 /// The waiters whose patches this replica cannot complete, and what has been fetched for them.
@@ -86,7 +92,8 @@ extension ReplicaStore {
     ) -> Bool {
         guard !isFallbackCopy(handle), !isCorrupt(handle) else { return false }
         let source = CellSource(key: withEntry(handle) { $0.key }, node: node)
-        let isFarBehind = copies.isFarBehind(source.key, context.now)
+        let isFarBehind = copies.isFarBehind(
+            source.key, includesRemote: source.isRemote(context), context.now)
         guard let index = cellWaiters.waiting.firstIndex(where: { $0.source == source }) else {
             guard cellWaiters.waiting.count < CellWaiters.sourcesMax, !isFarBehind else {
                 return false

@@ -1,0 +1,58 @@
+import MartletEngine
+import MartletEssentials
+import MartletMembership
+import MartletRESP
+import Testing
+
+@testable import MartletSimulator
+
+/// Two regions of three nodes, 40 ms apart, and a witness. The default scope is local.
+@Suite struct RegionSessionTests {
+    private func makeCluster(hasKeyspaces: Bool) throws -> SessionCluster {
+        let layout = RegionLayout(sizes: [3, 3], hasWitness: true, hasRegionKeys: hasKeyspaces)
+        return try SessionCluster(nodes: layout.nodeCount) { $0.regions = layout }
+    }
+
+    @Test func `a token that is sent to two regions runs once`() throws {
+        let test = try makeCluster(hasKeyspaces: false)
+        let call = "DCALL ONCE token UNTIL 4102444800000 DO INCR n"
+        for connection in try [1, 4].map({ try test.send(call, at: $0) }) {
+            try test.replies(connection)
+        }
+        test.cluster.wait(ms: 500)
+        // Both attempts may have withdrawn.
+        #expect(try test.ask(call) == .integer(1))
+        #expect(try test.ask("INCR n") == .integer(2))
+    }
+
+    @Test(arguments: ["MSET qe1 v qe2 v", "[SET ql3 v, SET qe1 v]"])
+    func `a local transaction does not wait for another one's w=EACH`(other: String) throws {
+        let test = try makeCluster(hasKeyspaces: true)
+        try test.ask(other)
+        test.cluster.weather = Weather(messageMs: 0, passMs: 1, keepsOrder: true)
+        for _ in 0..<5 {
+            let startNs = test.cluster.timeNs
+            let (slow, fast) = (try test.send(other), try test.send("MSET ql1 v ql2 v"))
+            #expect(try test.replies(fast) == [.ok])
+            #expect(test.cluster.timeNs - startNs < 80_000_000)
+            try test.replies(slow)
+        }
+    }
+
+    @Test func `a flush is refused while a region is cut off`() throws {
+        let test = try makeCluster(hasKeyspaces: false)
+        func flush() {
+            test.cluster.governance.flush(at: 1)
+            test.cluster.wait(ms: 15_000)
+        }
+        test.cluster.setCut(true, around: 1)
+        flush()
+        #expect(try test.ask("SET k v", at: 4) == .ok)
+        test.cluster.setCut(false, around: 1)
+        test.cluster.wait(ms: 8000)
+        #expect(try test.ask("EXISTS k") == .integer(1))
+        test.cluster.crash(6, losesPower: false)
+        flush()
+        #expect(try test.ask("EXISTS k", at: 4) == .integer(0))
+    }
+}
