@@ -62,10 +62,11 @@ struct DotLedger {
     /// One event at `node` has led to these stores, in this order; `writes` of them are writes of
     /// its own, the others merges of what others wrote.
     ///
+    /// - Parameter resent: how many transactions' keys it has replicated without storing them.
     /// - Parameter actorsMax: contexts are cut to it.
     mutating func note(
         _ stores: [(key: ObjectKey, object: Object)], by node: NodeNumber, writes: Int,
-        actorsMax: Int, _ origin: Origin
+        resent: Int = 0, actorsMax: Int, _ origin: Origin
     ) {
         var found = 0
         var returned = 0
@@ -97,7 +98,7 @@ struct DotLedger {
         }
         // A commit counts as one write, but brings any number of new dots, and stores nothing if
         // its record is here already.
-        let expected = hasStagedKeys ? min(writes - staged, stores.count - staged) : writes
+        let expected = hasStagedKeys ? min(writes - staged - resent, stores.count - staged) : writes
         if found - returned > writes || found + full.count < expected {
             let keys = stores.map { Text.show($0.key.bytes) }
             violations.append("node \(node) made \(writes) writes, \(found) dots: \(keys)")

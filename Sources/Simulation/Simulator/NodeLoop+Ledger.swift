@@ -45,8 +45,14 @@ extension NodeLoop {
             cluster.ledger.noteHint(hint.key, hint.object, by: cluster[index].number, origin)
         }
         if !stores.isEmpty || writes > 0 {
+            var resent = Set<ObjectKey>()
+            for case .send(_, .write(_, let name, _, _, _, _, _), _, _) in effects
+            where ObjectKey(name).mayBeStaged {
+                resent.insert(ObjectKey(name))
+            }
+            resent.subtract(stores.map(\.key))
             cluster.ledger.note(
-                stores, by: cluster[index].number, writes: writes,
+                stores, by: cluster[index].number, writes: writes, resent: resent.count,
                 actorsMax: cluster.options.contextActorsMax, origin)
         }
     }
