@@ -55,10 +55,13 @@ struct ReplicaPairs: Sendable {
         }
     }
 
-    /// Earlier comparisons of the partition no longer count.
+    /// Earlier comparisons of the partition no longer count. One from this pass of the loop has
+    /// the same time, and is repeated too.
     mutating func invalidate(_ partition: PartitionID, _ nowNs: UInt64) {
-        for index in indices(of: partition) { all[index].invalidate(nowNs) }
-        compare(partition, sinceNs: nowNs, nowNs)
+        for index in indices(of: partition) {
+            all[index].invalidate(nowNs)
+            all[index].schedule(byNs: nowNs)
+        }
     }
 
     /// This replica may lack writes of the partition, and serves it only once it is compared.

@@ -1,0 +1,16 @@
+import MartletEssentials
+import MartletPlacement
+import Testing
+
+@testable import MartletEngine
+
+@Suite struct ReplicaPairsTests {
+    @Test func `a comparison is repeated if it is invalidated in the same pass`() {
+        let partition = PartitionID(rawValue: 0)
+        var pairs = ReplicaPairs()
+        pairs.all = [ReplicaPair(partition: partition, peer: NodeNumber(rawValue: 2), sinceNs: 1)]
+        pairs.all[0].noteEqual(asOf: 100)
+        pairs.invalidate(partition, 100)
+        #expect(pairs.all[0].dueNs == 100)
+    }
+}
