@@ -116,7 +116,10 @@ extension Cluster {
             if let logs, !logs.isEmpty { post(.logsFound(logs), to: index, shard: shard) }
             if !intents.isEmpty { post(.intentsFound(intents), to: index, shard: shard) }
             let gaps = self[index].disk.gaps.filter { sharding.shard(of: $0) == shard }
-            if !gaps.isEmpty { post(.unverifiedFound(gaps), to: index, shard: shard) }
+            if !gaps.isEmpty {
+                self[index].wasFoundRolledBack = true
+                post(.unverifiedFound(gaps), to: index, shard: shard)
+            }
         }
     }
 

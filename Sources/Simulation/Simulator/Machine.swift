@@ -29,7 +29,8 @@ final class Machine {
     /// When its disk was last replaced by an earlier one.
     var restoredNs: UInt64?
     var wasRestored: Bool { restoredNs != nil }
-    /// Whether other members have told it that its directory is an earlier state.
+    /// Whether other members have told it that its directory is an earlier state, or it has started
+    /// with unverified partitions, which it cannot distinguish from that.
     var wasFoundRolledBack = false
     /// Counts the machine's starts.
     var boot: UInt64 = 1

@@ -94,8 +94,11 @@ final class PlainChecker: Checker {
 
     private static func damagedNs(_ key: ObjectKey, _ scene: Scene) -> Int64? {
         let replicas = scene.quorumSize(of: key)
-        let outlivesDisk = scene.history.operations(on: key).allSatisfy {
-            $0.consistency.bounded(by: replicas).w > 1
+        let outlivesDisk = scene.history.operations(on: key).allSatisfy { operation in
+            // A region may have been added since.
+            let then = scene.cluster.reigns.topologies(since: operation).first
+            let count = min(replicas, then?.quorumSize(of: key, at: 1) ?? .max)
+            return operation.consistency.bounded(by: count).w > 1
         }
         return scene.damage.firstNs(
             key, durableOnly: scene.cluster.options.acknowledgesDurable, outlivesDisk: outlivesDisk
