@@ -105,12 +105,13 @@ extension DataPlane {
 
     /// When a request or background work next needs `ticked`; .max for never. Read it at the end of
     /// a pass, so that requests answered in time cost no timer.
-    public var nextWakeNs: UInt64 {
+    @inline(__always) public var nextWakeNs: UInt64 {
         min(coordination.wakeNs, maintenance.wakeNs)
     }
 
-    /// The `read…` accessors are mutating so that calling them does not copy the data plane.
-    public mutating func readNextWakeNs() -> UInt64 { nextWakeNs }
+    /// The `read…` accessors are mutating so that calling them does not copy the data plane. If
+    /// this one were inlined into another module, it would.
+    @inline(never) public mutating func readNextWakeNs() -> UInt64 { nextWakeNs }
 
     /// When `ticked` may take long, since commands on large values wait for it; .max for never.
     public mutating func readHeavyWorkNs() -> UInt64 { coordination.heavyWorkWakeNs }

@@ -45,9 +45,9 @@ struct KeyQueues: Sendable {
 
     // MARK: Finding
 
-    subscript(id: QueueID) -> KeyQueue { @inline(__always) get { queues[id] } }
-    subscript(id: LaneID) -> KeyLane { @inline(__always) get { lanes[id] } }
-    subscript(id: EntryID) -> QueueEntry { @inline(__always) get { entries[id] } }
+    subscript(id: QueueID) -> KeyQueue { @inline(__always) _read { yield queues[id] } }
+    subscript(id: LaneID) -> KeyLane { @inline(__always) _read { yield lanes[id] } }
+    subscript(id: EntryID) -> QueueEntry { @inline(__always) _read { yield entries[id] } }
 
     subscript(batchOf id: LaneID) -> ForwardedBatch {
         @inline(__always) get { lanes[id].batch }

@@ -27,7 +27,7 @@ struct Slab<Element: Sendable>: Sendable {
     var allIDs: some Sequence<ID> { elements.indices.lazy.map { ID(raw: Int32($0)) } }
 
     subscript(id: ID) -> Element {
-        @inline(__always) get { elements[id.index] }
+        @inline(__always) _read { yield elements[id.index] }
         @inline(__always) _modify { yield &elements[id.index] }
     }
 

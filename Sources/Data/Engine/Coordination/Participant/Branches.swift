@@ -40,6 +40,7 @@ struct Branches: Sendable {
     }
 
     /// A driver that has restarted while its command waited would never end the branch.
+    @inline(__always)
     func isDriverPresent(_ driver: NodeNumber, since ns: UInt64, _ context: borrowing ShardContext)
         -> Bool
     {
