@@ -21,7 +21,11 @@ extension Governance {
         guard cluster[index].isRunning else { return }
         var effects: [CommonClock.Effect] = []
         let now = cluster.machineNow(index)
+        let wasShared = cluster[index].process?.clock.isShared
         cluster[index].process?.clock.apply(event, now: now, into: &effects)
+        var isNews =
+            cluster[index].process?.clock.isShared != wasShared
+            && cluster[index].process?.clock.judgement != .unknown
         for effect in effects {
             switch effect {
             case .send(let node, let message):
@@ -36,14 +40,17 @@ extension Governance {
             case .judged(let judgement):
                 cluster.trace.note(
                     .control, cluster[index].name, judgement.defect ?? "the clock is sound")
-                if injected(.trustsOwnClock) { continue }
-                for shard in 0..<cluster.shardCount(index) {
-                    cluster.post(.clockJudged(judgement), to: index, shard: shard)
-                }
+                isNews = true
             case .moved(let ms):
                 cluster.trace.note(
                     .control, cluster[index].name, "the common clock has moved by \(ms) ms")
             }
+        }
+        if injected(.trustsOwnClock) { return }
+        guard isNews, let clock = cluster[index].process?.clock else { return }
+        for shard in 0..<cluster.shardCount(index) {
+            cluster.post(
+                .clockJudged(clock.judgement, isShared: clock.isShared), to: index, shard: shard)
         }
     }
 

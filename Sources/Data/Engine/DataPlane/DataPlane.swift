@@ -109,7 +109,9 @@ public struct DataPlane: Sendable {
             if isExhausted { coordination.noteSpaceExhausted() }
         case .fullPeersChanged(let peers): context.fullPeers = peers
         case .diskBacklogChanged(let bytes): coordination.noteDisk(storingMax: bytes, &context)
-        case .clockJudged(let judgement): coordination.judgeClock(judgement, &context)
+        case .clockJudged(let judgement, let isShared):
+            coordination.judgeClock(judgement, &context)
+            context.clock.isShared = isShared
         case .limitsChanged(let driftMsMax, let valueSizeMax):
             context.limit(driftMsMax: driftMsMax, valueSizeMax: valueSizeMax)
         case .collectionLimitChanged(let sizeMax, let replySizeMax):

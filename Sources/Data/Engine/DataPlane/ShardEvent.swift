@@ -64,7 +64,8 @@ public enum ShardEvent: Sendable {
     /// Values of this size or more should wait for the disk's backlog; .max without a backlog.
     case diskBacklogChanged(storingMax: Int)
     /// This node's wall clock has entered or left the allowed drift.
-    case clockJudged(ClockJudgement)
+    /// `isShared`: see `ShardClock.isShared`.
+    case clockJudged(ClockJudgement, isShared: Bool = true)
     case limitsChanged(driftMsMax: UInt64, valueSizeMax: Int)
     case collectionLimitChanged(sizeMax: Int, replySizeMax: Int)
     /// What `keyChanged` is to report from now on.

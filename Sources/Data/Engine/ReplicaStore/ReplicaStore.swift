@@ -410,7 +410,9 @@ struct ReplicaStore: Sendable {
 
         if let expiring { noticeExpiry(of: expiring, mergedInto: handle, &context) }
         if context.feed.isOn, !isFetched { noticeExpiry(of: handle, &context) }
-        if !isFetched { cache[handle].object.expire(nowMs: context.expiredMs) }
+        if !isFetched, context.clock.isShared {
+            cache[handle].object.expire(nowMs: context.expiredMs)
+        }
         if wasPruned { renewActor(handle: handle, &context) }
         prune(handle: handle, &context)
         let isIncoming = record != nil && cache.look(handle) { $0.object == incoming }
@@ -619,6 +621,7 @@ struct ReplicaStore: Sendable {
         guard cache[handle].object.wantsExpiry(nowMs: nowMs) else { return }
         guard !cache[handle].isFallback else { return cache[handle].object.expire(nowMs: nowMs) }
         if context.feed.isOn { noticeExpiry(of: handle, &context) }
+        guard context.clock.isShared else { return }
         cache[handle].object.expire(nowMs: nowMs)
         if injected(.expiryDropsEntries) {
             cache[handle].object.dropEntries(upTo: cache[handle].object.latestStamp)

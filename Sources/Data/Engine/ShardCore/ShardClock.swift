@@ -8,6 +8,9 @@ struct ShardClock: Sendable {
     /// Whether this node knows the common time. Until it does, it neither corrects timestamps that
     /// look impossible nor expires values.
     var isSound: Bool
+    /// False while a node that has started without contact serves by its own clock. That may be
+    /// wrong, so the node discards nothing for its age.
+    var isShared = true
 
     init(_ settings: ShardSettings, flushStamp: Timestamp) {
         hybrid = HybridClock(driftMsMax: settings.driftMsMax)

@@ -59,7 +59,11 @@ final class ClockShell {
         // The wall clock is the machine's here, and read now: what is compared is compared with
         // what the other side read at the end of a pass.
         clock.apply(event, now: host.loop.now, into: &effects)
+        let wasShared = services.clock.isShared
         services.clock.set(clock)
+        if clock.isShared, !wasShared, clock.judgement != .unknown {
+            services.tellShards(.clockJudged(clock.judgement, isShared: true))
+        }
         let produced = effects
         effects.removeAll(keepingCapacity: true)
         for effect in produced { carryOut(effect, link) }
@@ -94,7 +98,7 @@ final class ClockShell {
     private func judged(_ judgement: ClockJudgement) {
         defer { wasKnown = judgement != .unknown }
         services.reachability.judgeClock(judgement.defect)
-        services.tellShards(.clockJudged(judgement))
+        services.tellShards(.clockJudged(judgement, isShared: clock.isShared))
         switch judgement {
         case .unknown: break
         case .sound where !wasKnown: break

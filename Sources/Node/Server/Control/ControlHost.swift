@@ -38,7 +38,7 @@ extension ControlHost {
 /// What every shard is to know.
 enum ControlNews: Sendable {
     case writesHeld(Bool)
-    case clockJudged(ClockJudgement)
+    case clockJudged(ClockJudgement, isShared: Bool)
     case peerJudged(NodeNumber, Liveness)
     case fullPeersChanged(FullPeers)
 }

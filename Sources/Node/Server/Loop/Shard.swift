@@ -271,7 +271,8 @@ final class Shard {
                 resumeHeld()
             case .news(.writesHeld(let areHeld)): apply(.writesHeld(areHeld))
             case .news(.fullPeersChanged(let peers)): apply(.fullPeersChanged(peers))
-            case .news(.clockJudged(let judgement)): apply(.clockJudged(judgement))
+            case .news(.clockJudged(let judgement, let isShared)):
+                apply(.clockJudged(judgement, isShared: isShared))
             case .news(.peerJudged(let node, let liveness)):
                 apply(.peerJudged(node, liveness))
                 if liveness == .dead { peers.noteDead(node) }

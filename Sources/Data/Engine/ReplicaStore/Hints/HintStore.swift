@@ -327,7 +327,7 @@ struct HintStore: Sendable {
         of key: ObjectKey, _ partition: PartitionID, _ context: inout ShardContext
     ) {
         // Without the common time, no timestamp can be judged.
-        guard context.clock.isSound else { return }
+        guard context.clock.isSound, context.clock.isShared else { return }
         let (limit, least) = (context.clock.stampLimit(context.now), context.clock.settledStamp)
         for (place, copy) in (cache[key]?.copies ?? []).enumerated() {
             var object = copy.object

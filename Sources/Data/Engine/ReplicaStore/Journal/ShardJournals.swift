@@ -78,7 +78,7 @@ struct ShardJournals: Sendable {
     mutating func trim(_ context: inout ShardContext) {
         guard !context.isSpaceExhausted else { return }
         // A wrong clock must neither date a journal nor empty it.
-        let nowMs = context.expiredMs
+        let nowMs = context.clock.isShared ? context.expiredMs : 0
         for index in journals.indices {
             if journals[index].completeSinceMs == Journal.undated, nowMs > 0 {
                 journals[index].completeSinceMs = nowMs
