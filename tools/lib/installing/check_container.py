@@ -16,7 +16,7 @@ from functools import partial
 from pathlib import Path
 
 from installing.containers import Image, StatefulSet
-from installing.roots import PATH, Failure, Root, expect, run, wait_for
+from installing.roots import PATH, Failure, Root, children, expect, run, wait_for
 
 PASSWORD = "a-password"
 
@@ -29,6 +29,14 @@ def build_image(image: Image, root: Root, context: Path) -> None:
                 shutil.copy(path, root.inside(target))
         elif instruction == "RUN":
             root.run(f"sh -c {shlex.quote(argument)}")
+
+
+def _kill(unshare: "subprocess.Popen[bytes]") -> None:
+    """`--kill-child` does not end the node: Linux forgets that signal when the user changes."""
+    if unshare.poll() is None:
+        pids = children(unshare) or [unshare.pid]
+        os.kill(pids[0], signal.SIGKILL)
+    unshare.wait()
 
 
 class Cluster:
@@ -97,13 +105,11 @@ class Cluster:
             process = subprocess.Popen(
                 ["ip", "netns", "exec", namespace, *isolated], stdout=log, stderr=log
             )
-        self.cleanup.callback(process.wait)
-        self.cleanup.callback(process.kill)
+        self.cleanup.callback(_kill, process)
         self.processes[pod] = process
 
     def _server(self, pod: str) -> int:
-        parent = self.processes[pod].pid
-        return int(Path(f"/proc/{parent}/task/{parent}/children").read_text())
+        return children(self.processes[pod])[0]
 
     def stop(self, pod: str) -> None:
         os.kill(self._server(pod), signal.SIGTERM)

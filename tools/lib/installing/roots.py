@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 CHECKOUT = Path(__file__).resolve().parents[3]
@@ -121,16 +121,31 @@ class Root:
             nspawn.wait()
 
 
+def children(process: "subprocess.Popen[bytes]") -> list[int]:
+    listed = Path(f"/proc/{process.pid}/task/{process.pid}/children").read_text()
+    return [int(pid) for pid in listed.split()]
+
+
+def _processes_in(root: Root) -> list[str]:
+    found = []
+    for link in Path("/proc").glob("[0-9]*/root"):
+        # The process may have exited.
+        with suppress(OSError):
+            if link.samefile(root.path):
+                found.append(link.parent.name)
+    return found
+
+
 def _init_of(nspawn: "subprocess.Popen[bytes]") -> int | None:
     """The process number of the container's systemd, once that takes requests."""
     expect(nspawn.poll() is None, "systemd-nspawn has exited")
-    for child in Path(f"/proc/{nspawn.pid}/task/{nspawn.pid}/children").read_text().split():
+    for child in children(nspawn):
         try:
             is_systemd = Path(f"/proc/{child}/comm").read_text() == "systemd\n"
         except OSError:
             continue  # A helper of systemd-nspawn that has exited.
         if is_systemd and Path(f"/proc/{child}/root/run/systemd/private").exists():
-            return int(child)
+            return child
     return None
 
 
@@ -156,3 +171,5 @@ def fresh_root(cache: Path, suite: str) -> Iterator[Root]:
         root.inside("/etc/apt/apt.conf.d/90check").write_text(apt)
         root.inside("/etc/dpkg/dpkg.cfg.d/quick").write_text("force-unsafe-io\n")
         yield root
+        left = _processes_in(root)
+        expect(not left, f"processes are still running in the root: {', '.join(left)}")
