@@ -1,0 +1,105 @@
+"""The clients of the endurance soak. Each knows what the cluster has acknowledged to it."""
+
+import collections
+import contextlib
+import hashlib
+import os
+import random
+import re
+import subprocess
+import threading
+from collections.abc import Callable
+from pathlib import Path
+
+from backups import bank
+from releases.nodes import Connection, Failure, Node, ReplyError, expect, wait_for
+
+CACHE_KEYS = 20_000
+# A quarter of what all keys would take.
+CACHE_SIZE = "5mb"
+JOB = str(Path(__file__).with_name("job.rb"))
+
+
+def cached_value(key: str) -> bytes:
+    return hashlib.shake_128(key.encode()).digest(1000)
+
+
+class Clients:
+    """Users of a cache and tellers of a bank, who go to another node when theirs fails."""
+
+    def __init__(self, nodes: list[Node]) -> None:
+        self.nodes, self.stop = nodes, threading.Event()
+        self.bank = bank.Bank(nodes[0])
+        self.counts: collections.Counter[str] = collections.Counter()
+        # By teller: the transfers that were sent and are not known to have taken effect.
+        self.unknown: collections.Counter[str] = collections.Counter()
+        nodes[0].martletctl("keyspace", "set", "cache:", f"size-max={CACHE_SIZE}", "evict=lru")
+
+    def repeat(self, step: Callable[[Connection], None], pause: float) -> None:
+        while not self.stop.wait(pause):
+            try:
+                with contextlib.closing(Connection(random.choice(self.nodes).port)) as connection:
+                    for _ in range(100):
+                        step(connection)
+                        if self.stop.wait(pause):
+                            break
+            except ReplyError as error:
+                self.counts[f"errors {str(error).split()[0]}"] += 1
+            except OSError:
+                self.counts["failed connections"] += 1
+
+    def use_cache(self, connection: Connection) -> None:
+        key = f"cache:{int(CACHE_KEYS * random.random() ** 3)}"
+        if (value := connection.call("GET", key)) is None:
+            connection.call("SET", key, cached_value(key))
+        else:
+            expect(key, value, cached_value(key))
+        self.counts["cache hits" if value else "cache misses"] += 1
+
+    def transfer(self, prefix: str, teller: str, connection: Connection) -> None:
+        counter, accounts = prefix + teller, bank.accounts(prefix)
+        pair, amount = random.sample(accounts, 2), random.randint(1, 99)
+        self.unknown[counter] += 1
+        count = connection.call("EVAL", bank.TRANSFER, 3, *pair, counter, amount)
+        last = self.bank.acknowledged.get(counter, 0)
+        if not last < count <= last + self.unknown[counter]:
+            raise Failure(f"{counter} went from {last} to {count} in {self.unknown[counter]} calls")
+        # A failed transfer may still take effect later.
+        self.unknown[counter] -= count - last
+        self.bank.acknowledged[counter] = count
+        self.counts["transfers"] += 1
+        if count % 10 == 0:
+            total = sum(map(int, connection.call("MGET", *accounts)))
+            expect(f"the total of {prefix}", total, bank.ACCOUNTS * bank.BALANCE)
+
+
+class Sidekiq:
+    """A worker and a producer, which print the numbers of their jobs."""
+
+    def __init__(self, node: Node, folder: Path, stack: contextlib.ExitStack) -> None:
+        def start(log: str, *line: str) -> "subprocess.Popen[bytes]":
+            variables = {**os.environ, "REDIS_URL": f"redis://{node.address}"}
+            with (folder / log).open("wb") as output:
+                process = subprocess.Popen(line, env=variables, stdout=output, stderr=output)
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            return process
+
+        self.folder = folder
+        start("worker.log", "sidekiq", "--require", JOB, "--concurrency", "5")
+        self.producer = start("producer.log", "ruby", "-W0", "-r", JOB, "-e", "enqueue_forever")
+
+    def jobs(self, log: str) -> list[str]:
+        return re.findall(r"(?m)^job (\d+)$", (self.folder / log).read_text(errors="replace"))
+
+    def finish(self) -> str:
+        """Raises if an acknowledged job never runs."""
+        expect("the producer's exit status", self.producer.poll(), None)
+        self.producer.kill()
+        self.producer.wait()
+        enqueued = set(self.jobs("producer.log"))
+        with contextlib.suppress(Failure):
+            wait_for("the last jobs", lambda: enqueued <= set(self.jobs("worker.log")))
+        runs = self.jobs("worker.log")
+        expect("jobs that never ran", sorted(enqueued - set(runs)), [])
+        return f"all {len(enqueued):,} jobs ran, {len(runs) - len(set(runs))} of them twice"

@@ -1,0 +1,145 @@
+"""Five nodes serve Sidekiq, a cache and bank transfers through restarts, a join and backups.
+
+Nothing that was acknowledged may be lost. Memory, disk use and descriptors must level off: their
+peaks in the last third of the run are compared with those in the middle third.
+"""
+
+import argparse
+import contextlib
+import itertools
+import random
+import shutil
+import signal
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from functools import partial
+from pathlib import Path
+
+from backups import bank
+from releases.nodes import Failure, Node, Nodes, form_cluster, wait_for, wait_until_healthy
+from soaking.applications import Clients, Sidekiq
+
+SETTINGS = {"memory": "64mb", "shards": 2, "request-timeout-ms": 2000}
+EVENT_SECONDS = 30
+GROWTH_MAX = 1.2
+RESOURCES = ["memory in MiB", "disk in MiB", "descriptors"]
+
+
+def usage(node: Node) -> list[float]:
+    """In the order of `RESOURCES`."""
+    process, size = Path("/proc") / node.info()["process_id"], 0
+    for path in node.data.rglob("*"):
+        with contextlib.suppress(FileNotFoundError):
+            size += path.stat().st_size
+    resident = (process / "status").read_text().partition("VmRSS:")[2].split()[0]
+    return [int(resident) / 1024, size / 2**20, len(list((process / "fd").iterdir()))]
+
+
+class Soak:
+    """The first node is never restarted, so that its leaks add up. The second serves Sidekiq."""
+
+    def __init__(self, binaries: Path, group: Nodes) -> None:
+        self.binaries, self.group = binaries, group
+        self.nodes = [group.add(f"node{number}") for number in range(1, 6)]
+        form_cluster(self.nodes, binaries, SETTINGS)
+        self.began = time.monotonic()
+        # For each third of the run, the usage of the first node and of all nodes.
+        self.samples: list[list[list[float]]] = [[], [], []]
+
+    def say(self, text: str) -> None:
+        print(f"{time.monotonic() - self.began:5.0f} s  {text}", flush=True)
+
+    def restart(self, is_crash: bool) -> None:
+        # Sidekiq itself loses a job if the reply to its BRPOP is lost.
+        node = random.choice(self.nodes[2 if is_crash else 1:])
+        self.say(f"{'killing' if is_crash else 'restarting'} {node.name}")
+        (node.kill if is_crash else node.stop)()
+        time.sleep(random.uniform(0, 10))
+        node.start(self.binaries, SETTINGS)
+        wait_until_healthy(self.nodes)
+
+    def join(self) -> None:
+        self.say("adding a node")
+        first, node = self.nodes[0], self.group.add("node6")
+        node.start(self.binaries, {**SETTINGS, "join": first.peer_address})
+        self.nodes.append(node)
+        wait_until_healthy(self.nodes)
+        wait_for("the join", lambda: not first.get("/v1/transfers")["moving"])
+
+    def back_up(self) -> None:
+        self.say("making a backup")
+        self.nodes[0].martletctl("backup", self.group.folder / "backups")
+
+    def disturb(self, seconds: float, clients: list[Future[None]]) -> None:
+        cycle: list[Callable[[], None]] = [
+            partial(self.restart, False), self.back_up, partial(self.restart, True)]
+        events = itertools.chain(cycle, [self.join], itertools.cycle(cycle))
+        pause = due = min(EVENT_SECONDS, seconds / 15)
+        while (elapsed := time.monotonic() - self.began) < seconds:
+            each = [usage(node) for node in self.nodes]
+            totals = [sum(column) for column in zip(*each, strict=True)]
+            self.samples[int(3 * elapsed / seconds)].append(each[0] + totals)
+            for client in filter(Future.done, clients):
+                client.result()
+            if elapsed >= due:
+                next(events)()
+                due = time.monotonic() - self.began + pause
+            time.sleep(2)
+
+    def check_growth(self) -> None:
+        names = [f"{what}, {where}" for where in ("node1", "all nodes") for what in RESOURCES]
+        growing = []
+        for column, name in enumerate(names):
+            peaks = [max(sample[column] for sample in third) for third in self.samples]
+            self.say(f"peak {name}: " + ", ".join(f"{peak:.0f}" for peak in peaks))
+            if peaks[2] > GROWTH_MAX * peaks[1]:
+                growing.append(name)
+        if growing:
+            raise Failure(f"still growing: {'; '.join(growing)}")
+
+    def run(self, seconds: float) -> None:
+        clients = Clients(self.nodes)
+        with contextlib.ExitStack() as stack:
+            sidekiq = Sidekiq(self.nodes[1], self.group.folder, stack)
+            pool = stack.enter_context(ThreadPoolExecutor(8))
+            stack.callback(clients.stop.set)
+            running = [pool.submit(clients.repeat, clients.use_cache, 0.01) for _ in range(2)] + [
+                pool.submit(clients.repeat, partial(clients.transfer, prefix, teller), 0.1)
+                for prefix in bank.PREFIXES for teller in ("a", "b")]
+            self.disturb(seconds, running)
+            clients.stop.set()
+            for client in running:
+                client.result()
+            self.say(", ".join(f"{n:,} {what}" for what, n in sorted(clients.counts.items())))
+            for node in self.nodes:
+                bank.check(node, clients.bank.acknowledged)
+            self.check_growth()
+            self.say(sidekiq.finish())
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="tools/soak endurance", description=__doc__)
+    parser.add_argument("--binaries", type=Path, required=True)
+    parser.add_argument("--minutes", type=int, default=30)
+    parser.add_argument("--dir", type=Path, default=Path("/var/tmp"))
+    options = parser.parse_args()
+    if options.minutes < 3:
+        parser.error("'--minutes' must be 3 or more")
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
+    directory = Path(tempfile.mkdtemp(prefix="martlet-soak-", dir=options.dir.resolve()))
+    print(f"data and logs, kept unless the run passes: {directory}", flush=True)
+    try:
+        with Nodes(directory) as group:
+            Soak(options.binaries.resolve(), group).run(60 * options.minutes)
+    except (Failure, OSError) as error:
+        print(f"tools/soak endurance: {error}", file=sys.stderr)
+        return 1
+    shutil.rmtree(directory)
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,25 @@
+require "sidekiq"
+
+Sidekiq.logger.level = Logger::WARN
+Redis.silence_deprecations = true if Redis.respond_to?(:silence_deprecations=)
+$stdout.sync = true
+
+class Recorded
+  include Sidekiq::Worker
+
+  def perform(number)
+    Sidekiq.redis { |redis| redis.set("result:#{number}", "done", ex: 20) }
+    $stdout.write("job #{number}\n")
+  end
+end
+
+# Prints the jobs that the server has acknowledged. One in ten is scheduled for later.
+def enqueue_forever
+  (0..).each do |number|
+    sleep 0.02
+    (number % 10).zero? ? Recorded.perform_in(2, number) : Recorded.perform_async(number)
+    puts "job #{number}"
+  rescue Redis::BaseError => error
+    warn error.message
+  end
+end
