@@ -39,16 +39,17 @@ def await_compactions(system: Untyped) -> None:
             return
 
 
-def back_up(programs: Untyped, system: Untyped, folder: Path) -> tuple[int, int]:
+def back_up(martlet: Path, system: Untyped, folder: Path) -> tuple[int, int]:
     """Returns the bytes that were copied, and the pause in milliseconds."""
-    program = Path(programs.bench).with_name("martletctl")
+    program = martlet.with_name("martletctl")
     done = subprocess.run(
         [program, "--admin", system.admins[0], "--json", "backup", folder],
         capture_output=True, text=True, check=False)
     if done.returncode != 0:
         raise servers.StartError(f"the backup has failed: {done.stderr}")
     made = json.loads(done.stdout)
-    return sum(node["copied_bytes"] for node in made["nodes"]), made["pause_ms"]
+    # Release 0.2.0 does not pause.
+    return sum(node["copied_bytes"] for node in made["nodes"]), made.get("pause_ms", 0)
 
 
 def measure_size(programs: Untyped, runner: Untyped, report: Untyped, megabytes: int) -> list[str]:
@@ -59,13 +60,13 @@ def measure_size(programs: Untyped, runner: Untyped, report: Untyped, megabytes:
     await_compactions(system)
     with ThreadPoolExecutor(1) as pool:
         memory, began = [jobs.resident_bytes(system)], time.monotonic()
-        backup = pool.submit(back_up, programs, system, folder)
+        backup = pool.submit(back_up, programs.martlet, system, folder)
         while not backup.done():
             memory.append(jobs.resident_bytes(system))
             time.sleep(0.02)
         first, seconds = backup.result()[0], time.monotonic() - began
         write(system, keys[::100])
-        second, _ = back_up(programs, system, folder)
+        second, _ = back_up(programs.martlet, system, folder)
 
         await_compactions(system)
         calm, pauses = jobs.latency(runner, system, LOAD_KEYS), []
@@ -73,7 +74,7 @@ def measure_size(programs: Untyped, runner: Untyped, report: Untyped, megabytes:
         load = pool.submit(jobs.latency, runner, system, LOAD_KEYS)
         time.sleep(1)
         while not load.done():
-            pauses.append(back_up(programs, system, programs.new_directory())[1])
+            pauses.append(back_up(programs.martlet, system, programs.new_directory())[1])
         busy, pause = load.result(), max(pauses)
     programs.stop(system)
     title = f"Backup of {megabytes} MB"

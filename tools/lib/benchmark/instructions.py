@@ -1,13 +1,15 @@
 """What a request costs one node of three, in instructions: a figure that other work on the machine
 does not change, as it does the time."""
 
+import contextlib
 import json
-import math
 import re
 import subprocess
 import time
 from pathlib import Path
 
+from . import families
+from .connection import Connection
 from .report import number
 from .servers import StartError
 
@@ -17,7 +19,7 @@ VALUE_SIZE = 64
 CASES = [
     ("get", 1, True), ("get", 16, True), ("set", 1, True), ("set", 16, True),
     ("get", 16, False), ("set", 16, False)]
-# What was counted when somebody last looked closely: see `--record`.
+# The counts of the last release: see `--record`.
 RECORDED = Path(__file__).with_name("instructions.json")
 MORE_MAX = 0.03
 # A node is fifty times slower while its instructions are counted.
@@ -75,33 +77,23 @@ def measure(programs, runner, report):
         f"What one node of three does for each of {operations:,} requests of one connection: n=3,"
         f" r=2, w=2, `wal-sync 1000`, {KEYS:,} keys, {VALUE_SIZE}-byte values. Counted by valgrind,"
         " without the kernel's. A replica's share is that of requests that every replica answers: r=3,"
-        " w=3.")
-    recorded = json.loads(RECORDED.read_text()) if RECORDED.exists() else {}
-    header = ["", "instructions", "recorded", "more than that"]
+        f" w=3. Commands other than GET and SET run in pipelines of {families.DEPTH} on"
+        f" {families.KEYS} keys, whose collections grow to {families.ELEMENTS} elements.")
     found = costs(programs, runner, programs.martlet, operations)
-    rows = []
-    for case in CASES:
-        before = recorded.get(name_of(case), 0)
-        rows.append([
-            name_of(case), number(found[case]), number(before) if before else "",
-            more(found[case], before)])
-    if other:
-        header += ["other build", "more than that"]
-        theirs = costs(programs, runner, other, operations)
-        for row, case in zip(rows, CASES):
-            row += [number(theirs[case]), more(found[case], theirs[case])]
-    report.table(header, rows)
+    theirs = (
+        costs(programs, runner, other, operations) if other else json.loads(RECORDED.read_text()))
+    reference = "the other build" if other else "the last release"
+    report.table(["", "instructions", reference, "change"], [
+        [name, number(count), number(theirs[name]) if name in theirs else "",
+         more(count, theirs.get(name))]
+        for name, count in found.items()])
     grown = [
-        name_of(case) for case in CASES
-        if found[case] > (1 + MORE_MAX) * recorded.get(name_of(case), math.inf)]
+        name for name, count in found.items() if count > (1 + MORE_MAX) * theirs.get(name, count)]
     if grown:
-        report.paragraph(
-            f"**More than {MORE_MAX:.0%} above what was recorded: {'; '.join(grown)}.** Mend it, or"
-            " say why and record it anew, with `--record`.")
-    figures = {name_of(case): round(found[case]) for case in CASES}
+        report.paragraph(f"**More than {MORE_MAX:.0%} above {reference}: {'; '.join(grown)}.**")
     if runner.settings.records:
-        RECORDED.write_text(json.dumps(figures, indent=2) + "\n")
-    report.record("instructions", figures)
+        RECORDED.write_text(json.dumps(theirs if other else found, indent=2) + "\n")
+    report.record("instructions", found)
 
 
 def readable(program, directory):
@@ -109,6 +101,15 @@ def readable(program, directory):
     copy = directory / f"readable-{program.name}"
     subprocess.run(["objcopy", "--strip-debug", program, copy], check=True)
     return copy
+
+
+def without_preemption(directory: Path) -> Path:
+    """A library that disarms the scripts' timer: callgrind aborts if a signal switches stacks."""
+    library = directory / "no-timers.so"
+    subprocess.run(
+        ["cc", "-shared", "-fPIC", "-x", "c", "-o", library, "-"], check=True, text=True,
+        input="int timer_settime(void) { return 0; }")
+    return library
 
 
 def costs(programs, runner, program, operations):
@@ -124,8 +125,9 @@ def costs(programs, runner, program, operations):
 
 
 def costs_of(cases, programs, runner, program, operations, quorum):
+    under = ["env", f"LD_PRELOAD={without_preemption(programs.directory)}", *Counter.PREFIX]
     system = programs.start_martlet(
-        "Martlet ×3", nodes=3, program=program, first_under=Counter.PREFIX, n=3, r=quorum,
+        "Martlet ×3", nodes=3, program=program, first_under=under, n=3, r=quorum,
         w=quorum, wal_sync=1000, **PATIENT)
     counter = Counter(system.processes[0])
     options = [
@@ -156,6 +158,14 @@ def costs_of(cases, programs, runner, program, operations, quorum):
         start = time.monotonic()
         drive("--operations", operations, *words, is_coordinator=is_coordinator)
         count = counter.take() - idle_rate * (time.monotonic() - start)
-        found[case] = count / operations
+        found[name_of(case)] = round(count / operations)
+    with contextlib.closing(Connection(addresses[0 if is_coordinator else 1])) as connection:
+        for name in families.OPERATIONS if is_coordinator else families.REPLICATED:
+            families.run(connection, name, range(1))
+            counter.take()
+            start = time.monotonic()
+            done = families.run(connection, name, range(1, families.ELEMENTS))
+            count = counter.take() - idle_rate * (time.monotonic() - start)
+            found[name + ("" if is_coordinator else ", as a replica")] = round(count / done)
     programs.stop(system)
     return found

@@ -53,7 +53,8 @@ def parse(arguments):
         "--hint-nodes", type=int, metavar="COUNT", help="hints: nodes, 3 or more (3)")
     parser.add_argument(
         "--keys", type=int, metavar="COUNT",
-        help="moves: keys (5000000; with --quick 50000); follow: keys (500000; 50000)")
+        help="moves: keys (5000000; with --quick 50000); follow: keys (500000; 50000);"
+        " latency: keys (1000000; 200000)")
     parser.add_argument(
         "--rows", type=lambda text: text.split(","), default=datatypes.ROWS, metavar="NAME,...",
         help=f"types: only these ({', '.join(datatypes.ROWS)})")
@@ -65,9 +66,10 @@ def parse(arguments):
         help=f"fairness: only this client; repeatable ({', '.join(rude.ALL)})")
     parser.add_argument(
         "--compare", type=Path, metavar="FILE", 
-        help="single, cluster, instructions: the martlet of another build, to be held against")
+        help="single, cluster, replicated, latency, instructions: the martlet of another build")
     parser.add_argument(
-        "--record", action="store_true", help="instructions: keep what is counted as the new measure")
+        "--record", action="store_true",
+        help="instructions: store the counts as the last release's; with --compare, that build's")
     parser.add_argument(
         "--dir", type=Path, default=Path("/var/tmp"), metavar="DIRECTORY",
         help="where the servers' data is kept meanwhile: a real disk (/var/tmp)",

@@ -1,11 +1,11 @@
-"""The stores that `single` and `cluster` include where they are installed."""
+"""What `single` and `cluster` include: the floor, and other stores where they are installed."""
 
 import contextlib
 import os
 import shutil
 from typing import Any
 
-from . import kvrocks, servers
+from . import floor, kvrocks, servers
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any
@@ -34,9 +34,10 @@ def start_valkey(programs: Untyped) -> Untyped:
 def single(programs: Untyped) -> list[Untyped]:
     program = find_kvrocks()
     found = [start_valkey(programs), program and kvrocks.start(programs, program, CACHE_MEBIBYTES)]
-    return [system for system in found if system]
+    return [system for system in found if system] + [floor.start(programs, 1)]
 
 
 def replicated(programs: Untyped) -> list[Untyped]:
     program = find_kvrocks()
-    return [kvrocks.start_replicated(programs, program, CACHE_MEBIBYTES)] if program else []
+    found = [kvrocks.start_replicated(programs, program, CACHE_MEBIBYTES)] if program else []
+    return [*found, floor.start(programs, 3)]

@@ -7,8 +7,7 @@ from typing import Callable
 
 from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
-from . import regions
-from . import follow
+from . import follow, latency, regions, replicated
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -264,6 +263,7 @@ def ycsb(programs, runner, report):
 SECTIONS = {
     "single": Section("one node against Redis, and $VALKEY and $KVROCKS if found", single),
     "cluster": Section("three nodes against one Redis, plain and cluster-aware", cluster),
+    "replicated": Section("INCR, HSET, lists and MGET on three nodes, beside Kvrocks", replicated.measure),
     "shards": Section("the cost of a request with 1, 2, 4 and 8 shards", shards.measure),
     "tls": Section("throughput with TLS as a ratio to without, beside Redis' ratio", tls.measure),
     "routing": Section("five nodes, plain and cluster-aware", routing),
@@ -282,7 +282,8 @@ SECTIONS = {
         "locks, scripts, transactions, jobs and waiters, beside Redis and Kvrocks", workloads.measure),
     "disk": Section("data past memory, beside RocksDB by itself", disk.measure),
     "instructions": Section(
-        "instructions a request, beside those recorded and another build's", instructions.measure),
+        "instructions by family of commands, beside the last release's", instructions.measure),
+    "latency": Section("p99 and p99.9 during hints, repair, a backup and a join", latency.measure),
     "failover": Section("a node of three killed, and stopped: latencies after it", faults.failover),
     "hints": Section("a node that was away catches up under load", faults.hints),
     "repair": Section(
