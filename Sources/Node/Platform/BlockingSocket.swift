@@ -7,6 +7,8 @@ public final class BlockingSocket {
     public struct Failure: Error, Equatable, CustomStringConvertible {
         public let description: String
         public var isAboutTLS = false
+
+        public var isRefusal: Bool { self == BlockingSocket.failure(ECONNREFUSED) }
     }
 
     /// A server that is there connects at once; a machine that is away never does.

@@ -386,6 +386,12 @@ class Following(Migrating):
         self.catch_up(source)
         for name in ["verify", "cutover"]:
             self.assertIn(f"{replica.address} is a primary too", self.tool(name, status=1))
+        replica.run("CONFIG SET requirepass other")
+        self.assertIn(f"--assume-stopped {replica.address}", self.tool("cutover", status=1))
+        self.tool("verify", "--assume-stopped", replica.address)
+        with closing(Connection(replica.port)) as connection:
+            connection.call("AUTH", "other")
+            connection.call("CONFIG", "SET", "requirepass", "")
         kill(source.process)
         self.catch_up(replica)
         self.cut_over()

@@ -26,6 +26,9 @@ struct FollowOptions: Sendable {
           --spool-max BYTES     follow: bound the spool (default: half of the free space)
           --psync-command NAME  follow: the source's name for PSYNC
           --timeout SECONDS     verify, cutover: how long to wait without progress (default 60)
+          --assume-stopped HOST:PORT
+                                verify, cutover: no client writes to this unreachable server;
+                                repeatable
           --pause-max SECONDS   cutover: undo it if writes are refused for longer (default 10)
           --no-fence            cutover: change nothing on the source, whose writers have stopped
           --undo                cutover: only restore the settings of the source
@@ -87,8 +90,8 @@ struct FollowOptions: Sendable {
     private var ownNames: [String] {
         switch action {
         case .follow: ["--check", "--exclude", "--resync", "--spool-max", "--psync-command"]
-        case .verify: ["--timeout"]
-        case .cutover: ["--timeout", "--pause-max", "--no-fence", "--undo"]
+        case .verify: ["--timeout", "--assume-stopped"]
+        case .cutover: ["--timeout", "--assume-stopped", "--pause-max", "--no-fence", "--undo"]
         }
     }
 

@@ -18,6 +18,7 @@ struct Source: Sendable {
 
     let url: RedisURL
     private let tls: TLSClient?
+    private let assumedStopped: [String]
 
     init(_ url: RedisURL, _ options: FollowOptions) throws {
         var url = url
@@ -29,6 +30,7 @@ struct Source: Sendable {
                 fileVariable: environment["MARTLET_SOURCE_PASSWORD_FILE"]
             ).flatMap { $0.isEmpty ? nil : Array($0.utf8) }
         self.url = url
+        assumedStopped = options.all("--assume-stopped")
         tls = try options.sourceTLS(isEnabled: url.usesTLS).makeClient()
     }
 
@@ -76,19 +78,33 @@ struct Source: Sendable {
         throw problems.first ?? SourceOutage(description: "\(address) has no primary")
     }
 
-    /// Throws if a failover has left two primaries, since clients may write to either. A Redis
+    /// Throws if a failover may have left two primaries, since clients may write to either. A Redis
     /// Cluster's slot map decides that by itself.
     func requireSolePrimary(_ primary: SourceConnection, of shard: SpoolState.Shard) throws {
         let info = try primary.info()
         guard !info.isCluster else { return }
-        for server in [address] + shard.replicas where server != primary.address {
-            guard let other = try? connect(to: server, timeoutMs: 5000).info(), other.isPrimary,
+        for server in [address] + shard.replicas
+        where server != primary.address && !info.replicas.contains(server) {
+            guard let other = try infoUnlessStopped(of: server), other.isPrimary,
                 other["run_id"] != info["run_id"],
                 server == address || other.continues(info.replicationID)
             else { continue }
             throw Failure.failed(
                 "the follower follows \(primary.address), but \(server) is a primary too: make "
                     + "the one that clients do not use a replica, or stop it")
+        }
+    }
+
+    private func infoUnlessStopped(of server: SocketAddress) throws -> SourceInfo? {
+        guard !assumedStopped.contains("\(server)") else { return nil }
+        do {
+            return try connect(to: server, timeoutMs: 5000).info()
+        } catch let outage as SourceOutage where outage.isRefusal {
+            return nil
+        } catch {
+            throw Failure.failed(
+                "\(server) may have become a primary, and cannot be asked (\(error)): make sure "
+                    + "that no client writes to it, and add '--assume-stopped \(server)'")
         }
     }
 

@@ -8,6 +8,8 @@ internal import MartletTLS
 /// A problem with a source that may pass. One that needs the operator is a `Failure`.
 struct SourceOutage: Error, CustomStringConvertible {
     let description: String
+    /// Whether the host has answered that nothing listens on the port.
+    var isRefusal = false
 }
 
 /// A blocking connection to one Redis server. Confined to one thread at a time.
@@ -32,7 +34,8 @@ final class SourceConnection {
             let endNs = SystemClock.monotonicNs() + timeoutMs * 1_000_000
             socket = try BlockingSocket(to: address, tls: tls, untilNs: endNs)
         } catch {
-            throw SourceOutage(description: "cannot connect to \(address): \(error)")
+            throw SourceOutage(
+                description: "cannot connect to \(address): \(error)", isRefusal: error.isRefusal)
         }
         guard url.user != nil || url.password != nil else { return }
         try send([["AUTH"] + (url.user.map { [$0] } ?? []) + [url.password ?? []]])
