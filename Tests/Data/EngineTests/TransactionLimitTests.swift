@@ -98,6 +98,15 @@ import Testing
         #expect(cluster[nodes[0]].process?.shards[0].plane.inFlightCount == 4)
     }
 
+    @Test func `a transaction whose intents fill the logs is decided`() throws {
+        let test = try SessionCluster { $0.bounds.writeBytes = 4000 }
+        test.setKeyspace("k", mode: .linearizable)
+        let keys = (0..<40).map { "k\($0)" + String(repeating: "-", count: 500) }
+        #expect(try test.ask("MSET " + keys.map { "\($0) v" }.joined(separator: " ")) == .ok)
+        test.cluster.wait(ms: 15_000)
+        #expect(!test.cluster.hasTransactions)
+    }
+
     @Test func `recovery finishes on a shard with room for two requests`() throws {
         let cluster = try makeCluster { $0.inFlightMax = 2 }
         cluster.crash(1, losesPower: false)

@@ -29,11 +29,14 @@ extension Coordination {
     ) -> Step {
         let (request, index) = (command.request, partition.index)
         let mayWrite = request.operation.kind != .read
+        // Logs may be full of intents, which only decisions remove.
+        let needsRoom = mayWrite && !request.operation.isDecision
         let pending = logs.all[index].state?.pending[request.key]
-        guard pending.map({ $0.object != nil }) ?? true, !mayWrite || !logs.all[index].isFull else {
+        guard pending.map({ $0.object != nil }) ?? true, !needsRoom || !logs.all[index].isFull
+        else {
             return .wait(logs.all[index].line)
         }
-        guard !mayWrite || logs.bytes < limits.bytes else {
+        guard !needsRoom || logs.bytes < limits.bytes else {
             rejectAsFull(request, &context)
             return .done
         }
