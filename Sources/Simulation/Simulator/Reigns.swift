@@ -51,6 +51,7 @@ struct Reigns {
         let all = since(operation)
         return all.contains {
             $0.topology.regions.areSeveral != all.first?.topology.regions.areSeveral
+                || $0.topology.regions.areSeveral && $0.topology.n != all.first?.topology.n
                 || $0.topology.isChangingScope(of: operation.key)
                 || $0.topology.isInJoiningRegion(operation.node)
         }

@@ -9,6 +9,9 @@ struct CutPhase {
     /// Forwarding, a wait for the other client's lock, a locking round, a fetch and a write: each
     /// takes a few hops of up to 2 ms and an fsync of up to 3 ms.
     private static let latencyNsMax: UInt64 = 80_000_000
+    /// A replica may first copy a set from another one of its region, which takes up to a dozen
+    /// round trips and fsyncs with the simulator's tiny pages.
+    private static let copyNsMax: UInt64 = 80_000_000
     /// The restart, and 2 s in which a node waits for the clocks of a majority.
     private static let restartNs: UInt64 = 2_700_000_000
     private static let stepMs: UInt64 = 15
@@ -47,7 +50,7 @@ struct CutPhase {
             faults.restartDuringCut(in: region)
             run(ms: Self.restartNs / 1_000_000 + 600)
         }
-        cluster.wait(ms: Self.latencyNsMax / 1_000_000)
+        cluster.wait(ms: (Self.latencyNsMax + Self.copyNsMax) / 1_000_000)
         faults.end()
         let judged = numbers.compactMap(scene.history.operation).filter {
             isCoordinatedLocally($0) && !overlaps($0, restart)
@@ -72,7 +75,9 @@ struct CutPhase {
 
     private func check(_ operation: History.Operation, _ fault: RegionFault) {
         let tookNs = (operation.endedNs ?? scene.cluster.timeNs) - operation.startedNs
-        guard !operation.isAcknowledged || tookNs > Self.latencyNsMax else { return }
+        let isOfSet = ["SADD", "SREM", "SMEMBERS"].contains(operation.name)
+        let nsMax = Self.latencyNsMax + (isOfSet ? Self.copyNsMax : 0)
+        guard !operation.isAcknowledged || tookNs > nsMax else { return }
         let reply = scene.cluster.clients[operation.number].reply
         scene.fail(
             .localKeysServed,
