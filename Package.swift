@@ -182,7 +182,8 @@ let package = Package(
         // What the C API of RocksDB leaves out.
         .target(
             name: module("CRocksDBEvents"), path: sources("CRocksDBEvents"),
-            linkerSettings: rocksDB.map { .linkedLibrary($0) }),
+            linkerSettings: rocksDB.map { .linkedLibrary($0) }
+                + [.unsafeFlags(["-Xlinker", "--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm"])]),
         // The sandbox around Lua, which cannot be Swift: Lua raises errors with longjmp.
         .target(name: module("CLua"), path: sources("CLua"), linkerSettings: lua),
         .target(name: module("CCurl"), path: sources("CCurl")),
