@@ -81,6 +81,8 @@ public struct TopologyAuthority: Sendable {
     private var lastAttempt: UInt64
     /// What members have told last of moving partitions. Looked up and never iterated.
     private var progress: [NodeNumber: MoveProgress] = [:]
+    /// The members that have not answered the last inquiry. Never iterated.
+    private var inquired: Set<NodeNumber> = []
     /// Whether anything has changed since the plan was looked at.
     private var mayMoveOn = true
     /// Until then a step that few partitions take waits for more.
@@ -132,12 +134,16 @@ public struct TopologyAuthority: Sendable {
         case .progressed(let node, let told):
             if progress.updateValue(told, forKey: node) != told { mayMoveOn = true }
             noteConsulted(node)
+            if inquired.remove(node) != nil, inquired.isEmpty { moveOn(now: now, into: &effects) }
         case .announced(let node, let round, let build):
             guard case .finalizing(let proposal, var finalization) = work else { break }
             effects += finalization.note(build, of: node, round: round, now: now)
             work = .finalizing(proposal, finalization)
         case .adopted(let node, let epoch):
-            if epoch == topology.epoch { behind.removeAll { $0 == node } }
+            guard epoch == topology.epoch, behind.contains(node) else { break }
+            behind.removeAll { $0 == node }
+            // Most stages end as soon as the members know them.
+            if behind.isEmpty { inquire(into: &effects) }
         case .committed(let newest): noteCommitted(newest, now: now, into: &effects)
         case .declined(let reason): takeDecline(reason, into: &effects)
         case .deposed(let reason): depose(reason, into: &effects)
@@ -152,6 +158,7 @@ public struct TopologyAuthority: Sendable {
             commitIfSettled(now: now, into: &effects)
             advanceScopes(into: &effects)
             advanceModes(into: &effects)
+            inquire(into: &effects)
             moveOn(now: now, into: &effects)
         }
     }
@@ -165,10 +172,16 @@ public struct TopologyAuthority: Sendable {
 
     private var silence: Silence { Silence(absent: absent, overdueEpoch: overdue.overdueEpoch) }
 
-    /// Takes the next step of the plan, where members are far enough, and asks how far they are.
+    private mutating func inquire(into effects: inout [AuthorityEffect]) {
+        guard topology.isMoving else { return }
+        let members = topology.movingMembers
+        inquired = Set(members)
+        effects += members.map(AuthorityEffect.inquire)
+    }
+
+    /// Takes the next step of the plan, where members are far enough.
     private mutating func moveOn(now: Now, into effects: inout [AuthorityEffect]) {
         guard topology.isMoving else { return }
-        for node in topology.movingMembers { effects.append(.inquire(node)) }
         let overdueEpoch = overdue.overdueEpoch
         overdue.note(epoch: topology.epoch, nowNs: now.monotonicNs)
         if overdue.overdueEpoch != overdueEpoch { mayMoveOn = true }
