@@ -130,7 +130,8 @@ import Testing
         }
         for name in names where !newer.contains(name) {
             for command in ["COMMAND INFO \(name)", "COMMAND DOCS \(name)"] {
-                let id: CommandID = command.contains("INFO") ? .commandInfo : .commandDocs
+                let id = CommandID(
+                    named: command.contains("INFO") ? "command|info" : "command|docs")
                 let ours = CommandTable.reply(to: id, words(command))
                 let theirs = try redis.answer(words(command))
                 // The descriptions of the newer commands are in our own words.

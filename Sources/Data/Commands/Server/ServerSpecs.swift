@@ -350,8 +350,6 @@ private let latencyHelp =
 extension CommandID {
     public static let info = CommandID(named: "info")
     public static let command = CommandID(named: "command")
-    public static let commandDocs = CommandID(named: "command|docs")
-    public static let commandInfo = CommandID(named: "command|info")
     public static let commandGetKeys = CommandID(named: "command|getkeys")
     public static let commandGetKeysAndFlags = CommandID(named: "command|getkeysandflags")
     public static let configGet = CommandID(named: "config|get")
