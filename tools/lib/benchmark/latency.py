@@ -1,4 +1,4 @@
-"""The `latency` section: clients' p99 and p99.9 during hint delivery, repair, a join and backups."""
+"""The `latency` section: clients' p99 and p99.9 during hints, repair, a join and backups."""
 
 import contextlib
 import shutil
@@ -157,7 +157,8 @@ def cells(rounds: list[Measurement]) -> list[str]:
         return f"{usual:.2f}, {during:.2f} ({median_ratio(rounds, name):.1f} ×)"
 
     return [
-        f"{median_seconds(rounds):.2f}", *(latency(n) if rounds[0].usual else "" for n in RATIOS_MAX),
+        f"{median_seconds(rounds):.2f}",
+        *(latency(n) if rounds[0].usual else "" for n in RATIOS_MAX),
         str(sum(each.failed for each in rounds))]
 
 
@@ -174,7 +175,9 @@ def judge(report: Untyped, case: str, own: list[Measurement], other: list[Measur
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     settings = runner.settings
     keys, rate = settings.keys or (KEYS_QUICK if settings.quick else KEYS), 0
-    builds = {"this": programs.martlet} | ({"other": settings.compared} if settings.compared else {})
+    builds = {"this": programs.martlet}
+    if settings.compared:
+        builds["other"] = settings.compared
     results: dict[tuple[str, str], list[Measurement]] = {
         (case, build): [] for case in CASES for build in builds}
     for _ in range(settings.rounds):

@@ -43,12 +43,14 @@ def parse(arguments):
     parser.add_argument(
         "--json", type=Path, metavar="FILE",
         help="write goals, and the figures of the sections on faults, to FILE as JSON")
+    parser.add_argument("--chart", type=Path, metavar="FILE", help="outage: draw it as a PNG file")
     parser.add_argument(
         "--away", type=float, metavar="SECONDS",
-        help="hints: how long the node is away (20; with --quick 5)")
+        help="hints, outage: how long the node is away (20; with --quick 5)")
     parser.add_argument(
         "--write-rate", type=int, metavar="COUNT",
-        help="hints: writes a second (5000); regions: five times each region's requests a second")
+        help="hints, outage: writes a second (5000);"
+        " regions: five times each region's requests a second")
     parser.add_argument(
         "--hint-nodes", type=int, metavar="COUNT", help="hints: nodes, 3 or more (3)")
     parser.add_argument(
@@ -158,6 +160,7 @@ def measure(options):
         records=options.record,
         keys=options.keys,
         keeps=options.keep,
+        chart=options.chart,
         rows=options.rows,
         elements=options.elements or (100_000 if options.quick else 10_000_000),
     )

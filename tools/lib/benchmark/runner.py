@@ -36,6 +36,7 @@ class Settings:
     keeps: bool
     rows: list
     elements: int
+    chart: Path | None = None
     connections: int = 50
 
     @property

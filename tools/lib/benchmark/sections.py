@@ -7,7 +7,7 @@ from typing import Callable
 
 from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
-from . import follow, latency, regions, replicated
+from . import follow, latency, outage, regions, replicated
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -284,6 +284,7 @@ SECTIONS = {
     "instructions": Section(
         "instructions by family of commands, beside the last release's", instructions.measure),
     "latency": Section("p99 and p99.9 during hints, repair, a backup and a join", latency.measure),
+    "outage": Section("latency second by second while a node fails and returns", outage.measure),
     "failover": Section("a node of three killed, and stopped: latencies after it", faults.failover),
     "hints": Section("a node that was away catches up under load", faults.hints),
     "repair": Section(

@@ -10,7 +10,8 @@ PACKAGES = {
     "etcd": ["etcd-server", "etcd-client"], "failover": [], "hints": [], "fairness": [],
     "disk": ["rocksdb-tools"], "repair": ["iproute2"], "moves": [], "types": ["redis-tools"],
     "instructions": ["valgrind", "binutils", "gcc"], "client": ["valgrind", "redis-tools"],
-    "shards": [], "regions": [], "latency": [], "replicated": ["g++"],
+    "shards": [], "regions": [], "latency": [], "outage": ["gnuplot-nox"],
+    "replicated": ["g++"],
     "single": ["redis-server", "g++"], "cluster": ["redis-server", "g++"],
     "coordination": [], "balancing": [], "client-faults": ["iproute2", "nftables"]}
 PACKAGES_DEFAULT = ["redis-server"]

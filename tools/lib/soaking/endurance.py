@@ -20,6 +20,7 @@ from pathlib import Path
 
 from backups import bank
 from releases.nodes import Failure, Node, Nodes, form_cluster, wait_for, wait_until_healthy
+
 from soaking.applications import Clients, Sidekiq
 
 SETTINGS = {"memory": "64mb", "shards": 2, "request-timeout-ms": 2000}
