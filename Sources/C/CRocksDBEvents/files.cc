@@ -19,6 +19,7 @@
 #include "blocks.h"
 #include "files.hh"
 #include "table_file.hh"
+#include "yield.h"
 
 namespace {
 
@@ -117,6 +118,7 @@ class GuardedTable final : public rocksdb::FSRandomAccessFileOwnerWrapper {
 
   IOStatus Read(uint64_t offset, size_t size, const IOOptions &options, Slice *result,
                 char *scratch, IODebugContext *context) const override {
+    martlet_yield_in_background();
     IOStatus status = target()->Read(offset, size, options, result, scratch, context);
     if (status.IsBusy()) return status;
     // A device may fail once, for instance while a path fails over.

@@ -24,6 +24,8 @@
 #include <rocksdb/memtablerep.h>
 #include <rocksdb/options.h>
 
+#include "yield.h"
+
 namespace {
 
 using rocksdb::MemTableRep;
@@ -184,6 +186,8 @@ class BucketTable final : public MemTableRep {
     const char *key() const override { return node_->Entry(); }
 
     void Next() override {
+      // A flush may skip many overwritten entries without writing a block.
+      if (++steps_ % 32 == 0) martlet_yield_in_background();
       Node *next = node_->next.load(kAcquire);
       node_ = next ? next : table_.FirstFrom(table_.IndexOf(node_->position) + 1);
       if (node_) table_.PrefetchSuccessor(*node_);
@@ -210,6 +214,7 @@ class BucketTable final : public MemTableRep {
    private:
     const BucketTable &table_;
     Node *node_ = nullptr;
+    unsigned steps_ = 0;
   };
 
   // RocksDB destroys such an iterator without freeing it, and its `Arena` is not public. An object

@@ -112,7 +112,16 @@ extension Object {
         try self.init(decoding: bytes, at: bytes.indices, allowsOutline: true)
     }
 
-    init(decoding bytes: [UInt8], at range: Range<Int>, allowsOutline: Bool) throws(DecodingError) {
+    /// Verifies a whole record, but leaves its strings empty. The result has the record's context,
+    /// digest, timestamps and lifetime, and is good for nothing else.
+    public init(skimming bytes: [UInt8], at range: Range<Int>) throws(DecodingError) {
+        try self.init(decoding: bytes, at: range, allowsOutline: false, skipsStrings: true)
+    }
+
+    init(
+        decoding bytes: [UInt8], at range: Range<Int>, allowsOutline: Bool,
+        skipsStrings: Bool = false
+    ) throws(DecodingError) {
         var reader = try ByteReader(checking: bytes, in: range)
         let version = try reader.readByte()
         guard 1...Self.formatVersion ~= version else { throw .unknownVersion(version) }
@@ -127,7 +136,7 @@ extension Object {
         let count = try reader.readCount()
         var entries = InlineFirst<Entry>()
         for _ in 0..<count {
-            let entry = try Self.decodeEntry(from: &reader, version)
+            let entry = try Self.decodeEntry(from: &reader, version, skipsString: skipsStrings)
             guard entries.last.map({ $0.dot < entry.dot }) ?? true, context.contains(entry.dot),
                 entry.hasContent || entry.hasDeadline
             else { throw .invalid("object entry") }
@@ -219,7 +228,7 @@ extension Object {
     }
 
     private static func decodeEntry(
-        from reader: inout ByteReader, _ version: UInt8
+        from reader: inout ByteReader, _ version: UInt8, skipsString: Bool
     ) throws(DecodingError) -> Entry {
         let actor = Actor(rawValue: try reader.readLittleEndian())
         let dot = Dot(actor: actor, counter: try reader.readVarint())
@@ -245,7 +254,12 @@ extension Object {
         let content: Entry.Content
         switch kinds & 0x0F {
         case 0: content = .none
-        case 1: content = .register(try reader.readSized())
+        case 1, causalRegister:
+            guard kinds & 0x0F == 1 || version > formatVersionWithoutCausal else {
+                throw .invalid("content kind")
+            }
+            if skipsString { _ = try reader.skipSized() }
+            content = .register(skipsString ? [] : try reader.readSized())
         case 2, 3, 5, 6:
             let isExpired = kinds & 0x0F > shareExpired
             guard version > 1 || !isExpired else { throw .invalid("content kind") }
@@ -256,8 +270,6 @@ extension Object {
             share.isExpired = isExpired
             content = .share(share)
         case 4: content = .expired
-        case causalRegister where version > formatVersionWithoutCausal:
-            content = .register(try reader.readSized())
         default: throw .invalid("content kind")
         }
         var entry = Entry(

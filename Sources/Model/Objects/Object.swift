@@ -49,6 +49,9 @@ public struct Object: Sendable, Equatable {
     /// been, had its coordinator heard of it.
     public var deadlineMs: UInt64? {
         if collections != nil, shownIndex != nil { return collectionDeadlineMs }
+        var hasAny = false
+        entries.forEach { if case .at = $0.deadline { hasAny = true } }
+        guard hasAny else { return nil }
         let winner = entries.count > 1 ? winner : nil
         var latest: UInt64?
         var hasNever = false

@@ -44,7 +44,7 @@ public final class DirectoryStore: ObjectStore {
             throw .full(reason: "\(title): less than 'disk-floor' is free there")
         }
         try withFiles { () throws(PlatformError) in
-            try FileSystem.writeAtomically(bytes, to: title + "/" + name)
+            try FileSystem.writeAtomically(pieces: pieces(of: bytes), to: title + "/" + name)
         }
     }
 
@@ -74,8 +74,18 @@ func withFiles<Result>(_ body: () throws(PlatformError) -> Result) throws(Storag
     do { return try body() } catch { throw .refused(reason: error.description) }
 }
 
+/// Lets other threads run between the pieces.
+private func pieces(of bytes: [UInt8]) -> some Sequence<ArraySlice<UInt8>> {
+    stride(from: 0, to: bytes.count, by: CPUYield.pieceSize).lazy.map { start in
+        CPUYield.afterPiece()
+        return bytes[start...].prefix(CPUYield.pieceSize)
+    }
+}
+
 /// The SHA-256 in hexadecimal.
 func digest(of bytes: [UInt8]) -> String {
-    Cryptography.sha256(bytes).map { String(String(0x100 + Int($0), radix: 16).dropFirst()) }
-        .joined()
+    Cryptography.sha256(pieces: pieces(of: bytes)).map {
+        String(String(0x100 + Int($0), radix: 16).dropFirst())
+    }
+    .joined()
 }

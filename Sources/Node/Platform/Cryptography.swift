@@ -13,9 +13,19 @@ public enum Cryptography {
         return unsafe CRYPTO_memcmp(left, right, digestBytes) == 0
     }
 
-    public static func sha256(_ message: [UInt8]) -> [UInt8] {
+    public static func sha256(_ message: [UInt8]) -> [UInt8] { sha256(pieces: [message[...]]) }
+
+    public static func sha256(pieces: some Sequence<ArraySlice<UInt8>>) -> [UInt8] {
+        let context = unsafe EVP_MD_CTX_new()
+        defer { unsafe EVP_MD_CTX_free(context) }
+        var status = unsafe EVP_DigestInit_ex(context, EVP_sha256(), nil)
+        for piece in pieces where status == 1 {
+            status = unsafe piece.withUnsafeBytes {
+                unsafe EVP_DigestUpdate(context, $0.baseAddress, $0.count)
+            }
+        }
         var digest = [UInt8](repeating: 0, count: digestBytes)
-        let status = unsafe EVP_Digest(message, message.count, &digest, nil, EVP_sha256(), nil)
+        if status == 1 { status = unsafe EVP_DigestFinal_ex(context, &digest, nil) }
         invariant(status == 1, "libcrypto has no SHA-256")
         return digest
     }

@@ -117,8 +117,14 @@ public enum FileSystem {
     public static func writeAtomically(
         _ bytes: [UInt8], to path: String
     ) throws(PlatformError) {
+        try writeAtomically(pieces: [bytes[...]], to: path)
+    }
+
+    public static func writeAtomically(
+        pieces: some Sequence<ArraySlice<UInt8>>, to path: String
+    ) throws(PlatformError) {
         let temporary = path + ".new"
-        try write(bytes, to: temporary)
+        try write(pieces, to: temporary)
         guard unsafe rename(temporary, path) == 0 else {
             throw .last(operation: "renaming", subject: temporary)
         }
@@ -135,9 +141,11 @@ public enum FileSystem {
         }
     }
 
-    private static func write(_ bytes: [UInt8], to path: String) throws(PlatformError) {
+    private static func write(_ pieces: some Sequence<ArraySlice<UInt8>>, to path: String)
+        throws(PlatformError)
+    {
         let file = try OpenFile(path, O_WRONLY | O_CREAT | O_TRUNC)
-        try write(bytes, to: file.descriptor, named: path)
+        for piece in pieces { try write(Array(piece), to: file.descriptor, named: path) }
         try file.synchronize()
     }
 

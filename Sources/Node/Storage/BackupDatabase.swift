@@ -96,10 +96,16 @@ public import MartletRecords
         let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { throw .io(reason: DataDirectory.failure("open", path)) }
         defer { close(descriptor) }
-        var bytes = [UInt8](repeating: 0, count: range.count)
-        let count = unsafe pread(descriptor, &bytes, range.count, range.lowerBound)
-        guard count >= 0 else { throw .io(reason: DataDirectory.failure("read", path)) }
-        guard count == range.count else { throw .corrupt(reason: "\(path) is truncated") }
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(range.count)
+        var piece = [UInt8](repeating: 0, count: min(range.count, CPUYield.pieceSize))
+        while case let size = min(piece.count, range.count - bytes.count), size > 0 {
+            let count = unsafe pread(descriptor, &piece, size, range.lowerBound + bytes.count)
+            guard count >= 0 else { throw .io(reason: DataDirectory.failure("read", path)) }
+            guard count > 0 else { throw .corrupt(reason: "\(path) is truncated") }
+            bytes += piece[..<count]
+            CPUYield.afterPiece()
+        }
         return bytes
     }
 }

@@ -83,14 +83,23 @@ internal import MartletRecords
     /// The WAL's bound: past it, RocksDB flushes the family that holds the oldest file.
     static func walBytesMax(_ options: StorageOptions) -> Int { 2 * memtablesBytesMax(options) }
 
-    /// The largest table that a flush makes.
-    static func level0FileBytes(_ options: StorageOptions) -> Int {
-        memtablesPerFlush * memtableBytes(options, .objects)
+    private static func memtablesPerFlush(of family: Family) -> Int {
+        switch family {
+        case .objects: memtablesPerFlush
+        case .hints: 4
+        case .meta, .trees: 1
+        }
+    }
+
+    /// The largest table that a flush makes. Each family's levels are sized by its own: small
+    /// flushes into large levels would rewrite those again and again.
+    static func level0FileBytes(_ options: StorageOptions, _ family: Family = .objects) -> Int {
+        memtablesPerFlush(of: family) * memtableBytes(options, family)
     }
 
     /// The size of the tables below level 0. A read that misses the cache reads a whole index.
-    static func fileBytes(_ options: StorageOptions) -> Int {
-        min(max(level0FileBytes(options), 4 << 20), 256 << 20)
+    static func fileBytes(_ options: StorageOptions, _ family: Family = .objects) -> Int {
+        min(max(level0FileBytes(options, family), 4 << 20), 256 << 20)
     }
 
     /// A table's index and filter can each take a twentieth of its size. They must fit in one shard
@@ -107,8 +116,8 @@ internal import MartletRecords
 
     /// The size of the level that level 0 is merged into: as large as the level 0 that goes there,
     /// so that a merge costs no more than it gains.
-    static func levelBaseBytes(_ options: StorageOptions) -> Int {
-        level0CompactionFiles * level0FileBytes(options)
+    static func levelBaseBytes(_ options: StorageOptions, _ family: Family = .objects) -> Int {
+        level0CompactionFiles * level0FileBytes(options, family)
     }
 
     /// The most that one compaction writes before its input goes: all of level 0 when it is about
@@ -150,6 +159,8 @@ internal import MartletRecords
         // flush. Not so the WAL: that would be done on the loop, and `sync` does it off the loop.
         unsafe rocksdb_options_set_bytes_per_sync(all, 1 << 20)
         unsafe rocksdb_options_set_wal_bytes_per_sync(all, 0)
+        // A compaction cannot yield during a write call.
+        unsafe rocksdb_options_set_writable_file_max_buffer_size(all, 128 << 10)
 
         // Flushes and compactions share the threads; a fourth, and at least one, is for flushes.
         unsafe rocksdb_options_set_max_background_jobs(
@@ -177,7 +188,7 @@ internal import MartletRecords
         unsafe rocksdb_options_set_write_buffer_size(all, memtable)
         unsafe rocksdb_options_set_max_write_buffer_number(all, Int32(memtablesMax))
         unsafe rocksdb_options_set_min_write_buffer_number_to_merge(
-            all, Int32(family == .objects ? memtablesPerFlush : 1))
+            all, Int32(memtablesPerFlush(of: family)))
         if let prefix = family.positionPrefix {
             unsafe martlet_options_use_bucket_memtable(UnsafeMutableRawPointer(all), prefix)
         }
@@ -187,15 +198,21 @@ internal import MartletRecords
         unsafe rocksdb_options_set_memtable_whole_key_filtering(all, 1)
         unsafe rocksdb_options_set_block_based_table_factory(all, table)
 
-        unsafe rocksdb_options_add_compact_on_deletion_collector_factory(
-            all, deletionsWindow, deletionsMax)
+        unsafe martlet_options_yield_between_blocks(UnsafeMutableRawPointer(all))
+
+        // That would rewrite hints which are about to be delivered. `SpaceReclaimer` comes later.
+        if family != .hints {
+            unsafe rocksdb_options_add_compact_on_deletion_collector_factory(
+                all, deletionsWindow, deletionsMax)
+        }
 
         // Levels: the last holds nine tenths of the data whatever its size, so obsolete records
         // take about a tenth on top.
         unsafe rocksdb_options_set_compaction_style(all, Int32(rocksdb_level_compaction))
         unsafe rocksdb_options_set_level_compaction_dynamic_level_bytes(all, 1)
-        unsafe rocksdb_options_set_max_bytes_for_level_base(all, UInt64(levelBaseBytes(options)))
-        unsafe rocksdb_options_set_target_file_size_base(all, UInt64(fileBytes(options)))
+        unsafe rocksdb_options_set_max_bytes_for_level_base(
+            all, UInt64(levelBaseBytes(options, family)))
+        unsafe rocksdb_options_set_target_file_size_base(all, UInt64(fileBytes(options, family)))
         unsafe rocksdb_options_set_max_compaction_bytes(all, UInt64(compactionBytesMax(options)))
         unsafe rocksdb_options_set_level0_file_num_compaction_trigger(
             all, Int32(level0CompactionFiles))

@@ -22,13 +22,11 @@ extension RocksDBStorage {
         let builder = unsafe martlet_table_builder_create(
             UnsafeMutableRawPointer(all.families[family.index]), size + size / 8)
         defer { unsafe martlet_table_builder_destroy(builder) }
-        var cpu = CPUYield()
         for chunk in chunks {
             unsafe chunk.bytes.withUnsafeBytes { bytes in
                 guard let start = unsafe bytes.assumingMemoryBound(to: CChar.self).baseAddress
                 else { return }
                 for place in chunk.places {
-                    cpu.step()
                     unsafe martlet_table_builder_add(
                         builder, start + place.key.lowerBound, place.key.count,
                         start + place.value.lowerBound, place.value.count)

@@ -155,13 +155,13 @@ extension NodeLoop {
                 }
                 hasRoom = packing.add(key: key.span, value: value.span)
             }
-            result = packing.result(next: next) { $0.bytes }
+            result = packing.result(next: next, step: {}, buildTable: { $0.bytes })
         case .assemble(var assembling):
             cluster[index].disk.records.cells.fill(&assembling)
             result = assembling.result(isRead: true)
         case .readPages(let work, _): result = work()
         case .load(var loading):
-            if ingest(loading.sift().flatMap(\.records)) { result = loading.result }
+            if ingest(loading.sift(step: {}).flatMap(\.records)) { result = loading.result }
         case .loadFile(let loading):
             guard let records = try? PackedRecords(loading.file).records,
                 records.allSatisfy({

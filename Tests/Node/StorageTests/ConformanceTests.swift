@@ -26,6 +26,21 @@ import Testing
         func close() { storage.close() }
     }
 
+    @Test(arguments: Engine.allCases, [1, 7, 200])
+    func `neighbours are read together, however far apart`(_ engine: Engine, step: Int) throws {
+        let subject = try Subject(engine)
+        defer { subject.close() }
+        try subject.storage.put(100..<3000)
+        try subject.storage.delete(stride(from: 0, to: 3000, by: 3))
+        let numbers = stride(from: 0, to: 3300, by: step)
+        let keys = numbers.map { Sample.key($0) }
+        let values = numbers.map { 100..<3000 ~= $0 && $0 % 3 != 0 ? Sample.value($0) : nil }
+        #expect(try subject.storage.readHeads(keys, bytesMax: .max) == values)
+        let some = try subject.storage.readHeads(keys, bytesMax: 450)
+        #expect(values.starts(with: some))
+        #expect(some.count { $0 != nil } == 5)
+    }
+
     @Test(arguments: Engine.allCases)
     func `a key holds what was put last`(_ engine: Engine) throws {
         let subject = try Subject(engine)

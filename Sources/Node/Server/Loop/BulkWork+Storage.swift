@@ -8,6 +8,8 @@ extension BulkWork {
     /// Blocks. `done` is called once, on any thread.
     func carryOut(_ services: NodeServices, done: @escaping @Sendable (BulkResult) -> Void) {
         let storage = services.storage
+        var cpu = CPUYield()
+        func step() { cpu.step() }
         do throws(StorageError) {
             switch self {
             case .pack(var packing):
@@ -16,7 +18,8 @@ extension BulkWork {
                     packing.add(key: $0, value: $1)
                 }
                 let next: [UInt8]? = if case .more(let next) = ending { next } else { nil }
-                let result = try packing.result(next: next) { records throws(StorageError) in
+                let result = try packing.result(next: next, step: step) {
+                    records throws(StorageError) in
                     try storage.buildTable([records], for: .objects)
                 }
                 done(result)
@@ -30,7 +33,7 @@ extension BulkWork {
                 }
             case .readPages(let work, _): done(work())
             case .load(var loading):
-                let ingest = try storage.prepareIngest(loading.sift(), into: .objects)
+                let ingest = try storage.prepareIngest(loading.sift(step: step), into: .objects)
                 submit(ingest, loading.result, services, done: done)
             case .loadFile(let loading):
                 let ingest = try storage.prepareIngest(

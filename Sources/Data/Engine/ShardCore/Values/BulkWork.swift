@@ -119,12 +119,13 @@ public struct Packing: Sendable {
         return paged.isCorrupt ? nil : paged.object.encoded()
     }
 
+    /// - Parameter step: is called for each record, so that the worker can yield.
     /// - Parameter buildTable: makes an SST file of one or more records.
     public func result<Failure>(
-        next: [UInt8]?, buildTable: (PackedRecords) throws(Failure) -> [UInt8]
+        next: [UInt8]?, step: () -> Void, buildTable: (PackedRecords) throws(Failure) -> [UInt8]
     ) throws(Failure) -> BulkResult {
         var tally = fileTally
-        let sent = tally?.take(records) ?? records
+        let sent = tally?.take(records, step: step) ?? records
         var contents = StreamResponse.Contents.records(sent.bytes)
         if let tally, sent.count > 0 {
             contents = .file(try buildTable(sent), summary: tally.summary)
@@ -142,7 +143,9 @@ public struct Loading: Sendable {
     var tally: StreamTally
 
     /// Tallies and returns the valid records, ascending. Anti-entropy brings the others one by one.
-    public mutating func sift() -> [PackedRecords] { chunks.map { tally.take($0) } }
+    public mutating func sift(step: () -> Void) -> [PackedRecords] {
+        chunks.map { tally.take($0, step: step) }
+    }
 
     /// Valid once the records are durable.
     public var result: BulkResult { .loaded(token: token, tally) }

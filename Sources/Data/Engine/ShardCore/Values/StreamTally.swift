@@ -36,16 +36,19 @@ public struct StreamTally: Sendable {
     }
 
     /// Returns the valid records: usually the whole chunk.
-    mutating func take(_ chunk: PackedRecords) -> PackedRecords {
+    ///
+    /// - Parameter step: is called for each record.
+    mutating func take(_ chunk: PackedRecords, step: () -> Void = {}) -> PackedRecords {
         let (bytes, leaves) = (chunk.bytes, Segments.count(of: partitioning, scale: tree.scale))
         var sound: [PackedRecords.Place] = []
         var last = lastKey[...]
         for place in chunk.places {
+            step()
             // Only whole objects are taken: anti-entropy brings whatever is left out.
             guard let position = RecordKey.position(ofHeadIn: bytes, at: place.key),
                 partitioning.partition(of: position) == partition,
                 last.lexicographicallyPrecedes(bytes[place.key]),
-                let object = try? Object(decoding: bytes, at: place.value), accepts(object)
+                let object = try? Object(skimming: bytes, at: place.value), accepts(object)
             else { continue }
             let leaf = Segments.index(of: position, partitioning, scale: tree.scale)
             tree.replace(.none, with: object.digest(at: position), in: leaf, of: leaves)
