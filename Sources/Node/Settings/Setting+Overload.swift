@@ -26,8 +26,8 @@ extension Setting {
             "maximum bytes per second of background work",
             """
             Limits hinted handoff, anti-entropy and other background work, per node. Each record
-            counts as its size plus 512 bytes. The rate drops automatically while client latency is
-            1.5 times its usual level or more.
+            counts as its size plus 128 to 512 bytes. The rate drops automatically while client
+            latency is 1.5 times its usual level or more.
             """),
         Setting(
             .overload, "stream-rate-max", \.streamRateMax, Automatic(ByteSize(1 << 20...16 << 30)),
@@ -40,13 +40,13 @@ extension Setting {
             """),
         Setting(
             .overload, "background-rate-min", \.backgroundRateMin, ByteSize(64 << 10...1 << 30),
-            default: "17mb", isChangeable: true,
+            default: "4mb", isChangeable: true,
             "minimum bytes per second of background work",
             """
             Background work continues at this rate however busy the node is, so that repair always
-            finishes. The default allows about 27,000 small values per second, given half a spare
-            CPU. Higher values cost client latency; with lower ones, hints may reach their limits
-            before they are delivered. At most 'background-rate-max'.
+            finishes. The default allows about 14,000 small hints per second. Higher values cost
+            client latency; with lower ones, hints may reach their limits before they are delivered.
+            At most 'background-rate-max'.
             """),
     ]
 }

@@ -335,7 +335,7 @@ import Testing
         #expect(preparations(in: effects).count == 3)
     }
 
-    @Test func `a plan goes on at each tick that finds members far enough`() throws {
+    @Test func `a plan goes on as soon as all members are far enough`() throws {
         let planned = try cluster(3).applying(.join(description(4)), clusterIsEmpty: false)
         var authority = deciding(planned)
         let asked = (1...4).map { AuthorityEffect.inquire(node($0)) }
@@ -347,12 +347,13 @@ import Testing
         #expect(apply(.ticked, to: &authority, at: 1.1) == asked)
         let progress = MoveProgress(
             settledEpoch: first.epoch, verified: first.transfers.map(\.partition))
-        for number in 1...4 {
+        for number in 1...3 {
             #expect(
                 apply(.progressed(by: node(number), progress), to: &authority, at: 1.1) == [])
         }
         let second = try #require(first.movingOn { _ in progress })
-        #expect(apply(.ticked, to: &authority, at: 1.2) == asked + [.append(second)])
+        let last = apply(.progressed(by: node(4), progress), to: &authority, at: 1.1)
+        #expect(last == [.append(second)])
         // The log did not take it: it is tried again.
         #expect(apply(.declined(reason: "not now"), to: &authority, at: 1.2) == [])
         #expect(apply(.ticked, to: &authority, at: 1.3) == asked + [.append(second)])

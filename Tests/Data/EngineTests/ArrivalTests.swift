@@ -9,7 +9,7 @@ import Testing
 
 /// A chunk of hints that comes to a node whose background work has little to spend.
 @Suite struct ArrivalTests {
-    private static let count = 90
+    private static let count = 256
 
     private func chunk(id: UInt64) -> PeerMessage {
         let entries = (0..<Self.count).map { index in
@@ -47,8 +47,8 @@ import Testing
         #expect(replica.stored == Self.count)
         #expect(replica.plane.nextWakeNs == .max)
         replica.commit()
-        let answer = PeerMessage.handedOver(
-            id: 7, windowBytes: UInt64(HintDelivery.windowBytesMax), refused: [])
+        let window = HintDelivery.windowBytes(forRate: replica.plane.pacer.rate)
+        let answer = PeerMessage.handedOver(id: 7, windowBytes: UInt64(window), refused: [])
         #expect(replica.answers == [answer])
     }
 
@@ -66,9 +66,7 @@ import Testing
         let windows = replica.answers.map { answer in
             if case .handedOver(_, let windowBytes, _) = answer { Int(windowBytes) } else { 0 }
         }
-        let (least, most) = (HintDelivery.windowBytesMin, HintDelivery.windowBytesMax)
-        let isLeast = windows.map { $0 == least }
+        let isLeast = windows.map { $0 == HintDelivery.windowBytes(forRate: 0) }
         #expect(isLeast == (1...chunks).map { $0 <= 6 })
-        #expect(windows.allSatisfy { $0 == least || $0 == most })
     }
 }

@@ -42,29 +42,45 @@ private struct Foreground {
 }
 
 @Suite struct PacerTests {
-    @Test(arguments: [0, 20])
-    func `records that move, and can wait, are charged for beside clients`(commands: Int) {
-        var load = Foreground()
-        load.pass(seconds: 3, commands: commands)
-        load.pacer.noteMoved(records: 1000)
-        #expect((load.pacer.grant(nowNs: load.nowNs + 1_000_000) > 0) == (commands == 0))
-    }
-
-    /// Its passes are short, since workers do that; what clients feel of it is felt elsewhere.
-    @Test(arguments: [false, true])
-    func `a node that serves only peers streams at the least rate`(servesPeers: Bool) {
+    @Test(arguments: [0, 500])
+    func `a node without clients yields if peers' requests wait`(nsPerByte: Int) {
         var pacer = Pacer(Pacer.Settings(rateMax: 100_000_000, rateMin: 1_000_000))
-        var streamed = 0
-        for step in 1...10_000 as ClosedRange<UInt64> {
+        var spent = 0
+        for step in 1...40_000 as ClosedRange<UInt64> {
             let nowNs = step * 1_000_000
-            if servesPeers { pacer.notePeerRequest() }
+            let done = step > 20_000 ? pacer.grant(nowNs: nowNs) : 0
+            pacer.spend(done)
+            if step > 30_000 { spent += done }
+            pacer.notePeerRequest()
+            pacer.noteTransit(delayNs: UInt64(100_000 + done * nsPerByte))
             pacer.notePass(ns: 10_000)
             pacer.tick(nowNs: nowNs)
-            guard step > 5000, pacer.grant(nowNs: nowNs) > 0 else { continue }
-            streamed += pacer.chunkBytes
-            pacer.noteStreamed(bytes: pacer.chunkBytes, records: 0)
         }
-        #expect((servesPeers ? 3_000_000..<8_000_000 : 100_000_000..<Int.max).contains(streamed))
+        #expect(nsPerByte == 0 ? spent > 300_000_000 : spent < 50_000_000)
+    }
+
+    @Test func `the delay that a backup causes does not become the baseline`() {
+        var load = Foreground()
+        load.pass(seconds: 20, commands: 20, isWorking: false)
+        let rates = (0..<120).map { _ in
+            let rate = load.pacer.leaseRate(nowNs: load.nowNs)
+            let ns = UInt64(1_000_000 + rate / 10)
+            load.pass(seconds: 1, commands: 20, quietNs: ns, isWorking: false)
+            return rate
+        }
+        #expect(rates[0] < 10_000_000)
+        #expect(rates.suffix(60).allSatisfy { $0 < 25_000_000 })
+    }
+
+    @Test(arguments: [0, 1 << 50, UInt64.max - 5_000_000], [999_900, 1_000_100] as [UInt64])
+    func `transit time needs no common clock`(offsetNs: UInt64, nsPerMs: UInt64) {
+        var transit = TransitDelay()
+        for ms in 1...20_000 as ClosedRange<UInt64> {
+            let delayNs: UInt64 = ms % 1000 == 0 ? 800_000 : 0
+            let found = transit.measure(
+                sentNs: offsetNs &+ ms * nsPerMs, nowNs: ms * 1_000_000 + delayNs)
+            #expect(abs(Int(found) - Int(delayNs)) < 5000)
+        }
     }
 
     @Test func `long passes slow nothing down where nobody waits for them`() {
@@ -76,14 +92,6 @@ private struct Foreground {
             pacer.tick(nowNs: nowNs)
         }
         #expect(pacer.share == 1)
-    }
-
-    @Test(arguments: [0, 20])
-    func `keys that were compared in vain are charged for beside clients`(commands: Int) {
-        var load = Foreground()
-        load.pass(seconds: 3, commands: commands)
-        load.pacer.noteCompared(keys: 1000)
-        #expect((load.pacer.grant(nowNs: load.nowNs + 1_000_000) > 0) == (commands == 0))
     }
 
     @Test func `with nobody to disturb it goes at full speed`() {
@@ -182,7 +190,10 @@ private struct Foreground {
         #expect(load.pacer.share == 1)
         #expect(load.pacer.rate < 10_000_000)
         load.pass(seconds: 3, commands: 20)
-        #expect(load.pacer.rate > 99_000_000)
+        load.pass(seconds: 1, commands: 20)
+        // A full burst in every pass, and no rate far above the one in use.
+        #expect(load.spent >= 1000 * 32 << 10)
+        #expect(load.pacer.rate < 2 * load.spent)
     }
 
     @Test func `steady disturbance is never taken for the usual`() {

@@ -3,6 +3,7 @@ import MartletCausality
 import MartletEssentials
 import MartletMembership
 import MartletObjects
+import MartletPlacement
 import MartletRecords
 import Testing
 
@@ -39,6 +40,14 @@ import Testing
         let token = WaiterToken(owner: number == 2 ? .maintenance : .coordination, number: number)
         let waiter = LoadWaiter(token: token, awaitsRepair: awaitsRepair, sinceNs: 0)
         return store.load(key, for: waiter, &context)
+    }
+
+    @Test mutating func `replacing an unreadable record counts its partition again`() {
+        let partition = context.routing.partition(of: key)
+        let usage = BoundUsage(bytes: 300, keys: 1)
+        store.accounts.usage = [context.routing.partitioning.all.map { _ in usage }]
+        _ = store.replaceUnreadable(key, remote, &context)
+        #expect(!store.accounts.isCounted(partition))
     }
 
     @Test mutating func `one read serves all waiters in order, within a shared bound`() {

@@ -16,6 +16,10 @@ extension DataPlane {
         guard token.family == .objects else {
             return store.hints.finishLoad(token.number, outcome, &context)
         }
+        if store.isReadingAhead(token.number) {
+            store.finishReadAhead(token.number, outcome, &context)
+            return maintenance.noteReadAhead(&store, &context)
+        }
         if case .values(let values) = outcome, let record = values.first ?? nil,
             Object.isOutline(record: record.span),
             let key = store.loads.key(of: token.number), open(key, record, token.number)

@@ -209,6 +209,10 @@ struct Maintenance: Sendable {
         _ context: inout ShardContext
     ) { broadcast(.scanned(token, outcome), &store, &context) }
 
+    mutating func noteReadAhead(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        handoffReceiver.mergeWaiting(&store, &context)
+    }
+
     mutating func finishBulk(
         _ result: BulkResult, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) { rebalance.finish(result, &store, &context) }

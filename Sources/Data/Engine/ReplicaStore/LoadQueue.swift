@@ -69,6 +69,17 @@ struct LoadQueue: Sendable {
         return (known ?? lastNumber, known == nil)
     }
 
+    /// A number for a read that has no waiters.
+    mutating func reserveNumber() -> UInt64 {
+        lastNumber += 1
+        return lastNumber
+    }
+
+    /// Whether the key is being loaded or repaired.
+    func contains(_ key: ObjectKey) -> Bool {
+        numbers[key] != nil || awaitingRepair.contains { $0.key == key }
+    }
+
     func isAwaited(_ load: UInt64) -> Bool { loads[load] != nil }
 
     func waiters(of load: UInt64) -> [LoadWaiter] { loads[load]?.waiters ?? [] }

@@ -22,6 +22,8 @@ struct ObjectCache {
     private static let largeMin = 64 << 10
     /// Large candidates per insertion, once the cache exceeds its bound by an eighth.
     private static let largeStepsMax = 512
+    /// Reached only by merges that change nothing, and so write no batch.
+    private static let discardedMax = 4096
     /// Slots come in pages, so that growing copies none: 1024 of them are 160 KiB.
     private static let pageBits = 10
     private static let pageMask = 1 << pageBits - 1
@@ -45,6 +47,8 @@ struct ObjectCache {
     private var firstPinnedSlot: Int?
     /// Ranges that have moved away since the last complete sweep.
     private var unswept: [ClosedRange<Position>] = []
+    /// Slots that background work has finished with since the last written batch.
+    private var discarded: [Int] = []
     var bytesMax: Int
 
     private static let vacant = UInt64.max
@@ -178,6 +182,19 @@ struct ObjectCache {
         return true
     }
 
+    /// The entry is evicted once it is written, unless it is looked up before. Otherwise a backlog
+    /// of hints would push out all of the clients' keys.
+    mutating func discardIfReadAhead(_ handle: CacheHandle) {
+        guard look(handle, { exchange(&$0.isReadAhead, with: false) }) else { return }
+        self[handle].isUsedSince = false
+        discarded.append(handle.index)
+    }
+
+    /// Those that cannot go yet are left to the clock hand.
+    mutating func evictDiscarded(writtenBatch: UInt64) {
+        while let index = discarded.popLast() { tryToEvict(index, writtenBatch) }
+    }
+
     mutating func removeAll() {
         for index in 0..<slotCount {
             invariant(self[index].pins == 0, "the cache was emptied with a pinned entry")
@@ -277,6 +294,7 @@ struct ObjectCache {
 
     /// Evicts what insertions could not, because it was pinned or unwritten. Call it regularly.
     mutating func settle(writtenBatch: UInt64) {
+        if discarded.count > Self.discardedMax { evictDiscarded(writtenBatch: writtenBatch) }
         if bytes > bytesMax { evict(writtenBatch: writtenBatch) }
     }
 
@@ -386,6 +404,8 @@ struct CacheEntry {
     /// Whether the object has not been stored again since `trackChanges`.
     var isUnchanged = false
     var isUsedSince = true
+    /// Whether it was loaded for background work that has not used it yet.
+    var isReadAhead = false
     var isOccupied = true
     /// Made from hints, for a key of which this node is no primary. Never stored.
     var isFallback = false

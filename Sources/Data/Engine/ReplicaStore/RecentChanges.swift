@@ -19,7 +19,7 @@ struct RecentChanges: Sendable {
 
     @inline(__always) var isOn: Bool { !batches.isEmpty }
 
-    mutating func start(_ context: borrowing ShardContext) {
+    mutating func start(_ context: inout ShardContext) {
         batches = Array(repeating: context.batches.last, count: Self.keyCount)
         // Batches of this pass were closed after the current reading.
         lastNs = context.now.monotonicNs
@@ -55,18 +55,18 @@ extension ReplicaStore {
     /// Whether this replica's copy may have changed since that time, by its monotonic clock.
     @inline(never)
     mutating func mayHaveChanged(
-        _ handle: CacheHandle, sinceNs: UInt64, _ context: borrowing ShardContext
+        _ handle: CacheHandle, sinceNs: UInt64, _ context: inout ShardContext
     ) -> Bool {
         if injected(.readsYoungValues) { return false }
         let position = withEntry(handle) { $0.key.position }
-        return mayHaveChanged(position, batch: batch(of: handle), sinceNs: sinceNs, context)
+        return mayHaveChanged(position, batch: batch(of: handle), sinceNs: sinceNs, &context)
     }
 
     /// - Parameter batch: of the key's cache entry; .max without one.
     mutating func mayHaveChanged(
-        _ position: Position, batch: UInt64, sinceNs: UInt64, _ context: borrowing ShardContext
+        _ position: Position, batch: UInt64, sinceNs: UInt64, _ context: inout ShardContext
     ) -> Bool {
-        if !recentChanges.isOn { recentChanges.start(context) }
+        if !recentChanges.isOn { recentChanges.start(&context) }
         return recentChanges.contains(position, batch: batch, sinceNs: sinceNs)
     }
 }

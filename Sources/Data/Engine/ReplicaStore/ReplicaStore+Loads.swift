@@ -90,8 +90,7 @@ extension ReplicaStore {
         if loads.awaitingRepair.contains(where: { $0.key == key }) {
             return holdForRepair(key, waiting, &context)
         }
-        var object = Object()
-        var digest = KeyMark.none
+        var object: Object?
         var spill: Spill?
         let isStale = vnodes.isStale(token, of: context.routing.partition(of: key))
         switch isStale ? .value(nil) : outcome {
@@ -111,16 +110,27 @@ extension ReplicaStore {
                 }
                 object = decoded
             }
-            digest = Self.digest(of: object, at: key.position)
-            // Earlier releases left flushed entries behind if they stopped during a flush.
-            if context.routing.flushStamp > .zero {
-                object.dropEntries(upTo: context.routing.flushStamp)
-            }
         }
         suspects.remove { $0 == key }
         let isSpilled = spill != nil
-        let handle = cache.insert(
-            key, object, spill: spill.take(), writtenBatch: evictableBatch(&context))
+        let handle = admit(key, object, spill: spill.take(), &context)
+        pin(handle)
+        if isSpilled { tidy(handle, &context) }
+        return LoadResult(key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)
+    }
+
+    /// Caches what the disk has for a key; `stored` is nil if that is nothing.
+    mutating func admit(
+        _ key: ObjectKey, _ stored: Object?, spill: Spill? = nil, _ context: inout ShardContext
+    ) -> CacheHandle {
+        var (object, digest) = (stored ?? Object(), KeyMark.none)
+        if stored != nil { digest = Self.digest(of: object, at: key.position) }
+        // Earlier releases left flushed entries behind if they stopped during a flush.
+        if context.routing.flushStamp > .zero {
+            object.dropEntries(upTo: context.routing.flushStamp)
+        }
+        overtakeReadsAhead(at: key.position)
+        let handle = cache.insert(key, object, spill: spill, writtenBatch: evictableBatch(&context))
         // What was read may be written and not yet durable.
         let written = context.batches.written
         cache.look(handle) { entry in
@@ -130,9 +140,7 @@ extension ReplicaStore {
         if !context.bounds.isEmpty { noteBoundedLoad(handle) }
         if context.feed.isOn { setExpiryTimer(of: handle, &context) }
         settleStamps(handle: handle, &context)
-        pin(handle)
-        if isSpilled { tidy(handle, &context) }
-        return LoadResult(key: key, outcome: .loaded(handle), waiters: waiting, sinceNs: sinceNs)
+        return handle
     }
 
     // MARK: Unreadable records

@@ -68,7 +68,7 @@ extension ReplicaStore {
         }
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
         if mayRetire, case .edit = mutation {
-            retirement.apply(to: &staged.entry.object, of: staged.entry.key, context)
+            retirement.apply(to: &staged.entry.object, of: staged.entry.key, &context)
         }
         staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
     }

@@ -16,6 +16,7 @@ internal import MartletRecords
 struct ReplicaStore: Sendable {
     var cache: ObjectCache
     var loads = LoadQueue()
+    var readsAhead: [ReadAhead] = []
     var cellWaiters = CellWaiters()
     let pages: PageCache?
     var copies = CollectionCopies()
@@ -151,7 +152,7 @@ struct ReplicaStore: Sendable {
                 break
             }
             if mayRetire, case let key = cache[handle].key {
-                retirement.apply(to: &cache[handle].object, of: key, context)
+                retirement.apply(to: &cache[handle].object, of: key, &context)
             }
             cache[handle].object.write(plain, dot: dot, stamp: stamp, nowMs: context.ttlClockMs)
         case .dynamo(let value, let seen):
@@ -465,9 +466,12 @@ struct ReplicaStore: Sendable {
         guard !object.isCorrupt else { return nil }
         context.counters.recordsRepaired += 1
         invariant(peek(key) == nil, "a key was loaded while it was being repaired")
+        overtakeReadsAhead(at: key.position)
         let handle = cache.insert(key, object, writtenBatch: context.batches.written)
         pin(handle)
         invalidateTrees(at: key.position)
+        // A count may have read the head since the load failed, if only a page is corrupt.
+        accounts.invalidate(context.routing.partition(of: key))
         renewActor(afterLossOf: handle, &context)
         prune(handle: handle, &context)
         discardCells(handle: handle, &context)
@@ -677,6 +681,7 @@ struct ReplicaStore: Sendable {
 
     mutating func noteWritten(_ batch: UInt64) {
         pages?.noteWritten(batch)
+        cache.evictDiscarded(writtenBatch: batch)
         vnodes.noteWritten(batch, lastLoad: loads.lastNumber)
     }
 

@@ -1,11 +1,12 @@
-/// The baseline p99 of a foreground latency, and whether the current p99 is well above it.
+/// The usual distribution of a foreground latency, and whether the current one is well above it.
 ///
 /// The baseline is learnt only while background work is nearly idle, or steady interference would
-/// become the baseline. A much lower p99 is always learnt: slowly, or at once if it lasts.
+/// become the baseline. A lower latency is always learnt: slowly, or at once if it is much lower.
 ///
 /// A p99 over 100 ms is mostly noise, so the current one covers about a second, with exponential
 /// decay. The baseline is the p99 of a minute's samples: a mean of p99s is unstable when about 1 %
-/// of commands are slow.
+/// of commands are slow. The p90 is compared too, since a few stalls in that minute would
+/// otherwise hide any interference.
 struct LatencyBaseline: Sendable {
     /// `unsure`: too few samples since `forget`.
     enum Verdict: Sendable { case idle, unsure, calm, disturbed }
@@ -22,9 +23,9 @@ struct LatencyBaseline: Sendable {
     private static let learntSure: Float = 100
     /// The window while the baseline may still reflect a cold cache or interference.
     private static let memoryUnsure: Float = 16
-    /// After this many intervals in a row at under half the baseline, the load has changed. The
-    /// samples of a bulk load would otherwise hide interference for many minutes.
-    private static let lowIntervalsMax = 20
+    /// After this many intervals in a row at under half the usual median, the load has changed.
+    /// The samples of a bulk load would otherwise hide interference for many minutes.
+    private static let lowIntervalsMax = 8
     /// Smaller increases are ignored.
     private static let riseNsMin: UInt64 = 500_000
 
@@ -46,9 +47,6 @@ struct LatencyBaseline: Sendable {
 
     private var memory: Float { isSure ? Self.memory : Self.memoryUnsure }
 
-    /// The baseline p99; 0 while unknown.
-    var quietNs: UInt64 { learnt > 0 ? baseline.p99Ns : 0 }
-
     mutating func note(ns: UInt64) {
         recent.add(ns: ns)
         sampleCount &+= 1
@@ -66,24 +64,30 @@ struct LatencyBaseline: Sendable {
         }
         guard sampleCount >= Self.samplesMin else { return .idle }
         intervals += 1
-        let (baselineNs, recentNs) = (quietNs, recent.p99Ns)
-        lowIntervals = recentNs < baselineNs / 2 ? lowIntervals + 1 : 0
+        let isKnown = learnt > 0
+        let isDisturbed = exceedsBaseline(at: 0.99) || exceedsBaseline(at: 0.9)
+        let isLow = isKnown && recent.ns(at: 0.5) < baseline.ns(at: 0.5) / 2
+        lowIntervals = isLow ? lowIntervals + 1 : 0
         if lowIntervals >= Self.lowIntervalsMax {
-            (baseline, learnt, lowIntervals) = (recent, 1, 0)
+            self = LatencyBaseline()
         } else if isQuiet || learnt == 0 {
             learnt = min(learnt + 1, Self.memory)
             let memory = isListening && !isSure ? Self.memoryListening : memory
             baseline.approach(recent, by: 1 / min(learnt, memory))
-        } else if recentNs < baselineNs / 2 {
+        } else if recent.ns(at: 0.9) < baseline.ns(at: 0.9) {
             baseline.approach(recent, by: 1 / memory)
         }
         // The first measurement counts as calm.
-        guard baselineNs > 0 else { return .calm }
+        guard isKnown else { return .calm }
         guard recent.total >= Self.samplesSure || intervals >= Self.intervalsSure else {
             return .unsure
         }
-        let isDisturbed = recentNs > max(baselineNs + baselineNs / 2, baselineNs + Self.riseNsMin)
         return isDisturbed ? .disturbed : .calm
+    }
+
+    private func exceedsBaseline(at quantile: Float) -> Bool {
+        let usualNs = baseline.ns(at: quantile)
+        return recent.ns(at: quantile) > usualNs + max(usualNs / 2, Self.riseNsMin)
     }
 
     /// Discards the recent samples and keeps the baseline.
@@ -115,9 +119,9 @@ private struct LatencyWeights: Sendable {
 
     var total: Float { weights.reduce(0, +) }
 
-    /// The upper bound of the bucket in which the fastest 99 % of the samples end.
-    var p99Ns: UInt64 {
-        var slower = total * 0.01
+    /// The upper bound of the bucket that holds the quantile.
+    func ns(at quantile: Float) -> UInt64 {
+        var slower = total * (1 - quantile)
         for index in weights.indices.reversed() {
             slower -= weights[index]
             if slower < 0 { return Self.upperNs(of: index) }

@@ -1,7 +1,10 @@
 /// Limits a shard's background work so that it does not raise clients' p99.
 ///
-/// Background work asks for a grant and reports what it spent; the shard reports foreground
-/// latencies. The rate follows AIMD with slow start (Chiu and Jain, 1989; RFC 5681), with the p99
+/// Background work asks for a grant and reports what it spent. The shard reports what clients wait
+/// for: its own commands, its passes, and the requests of other nodes. So both the sender and the
+/// receiver of background work yield, wherever the clients are connected.
+///
+/// The rate follows AIMD with slow start (Chiu and Jain, 1989; RFC 5681), with the p99
 /// as the congestion signal (Dynamo, section 6.5): full speed when idle, halved when the p99 is
 /// well above its baseline, raised a little in each calm interval. Resumed work starts slowly.
 ///
@@ -26,15 +29,10 @@ public struct Pacer: Sendable {
         }
     }
 
-    /// A record's fixed cost in bytes: about 5 µs per record against 10 ns per byte. A 150-byte
-    /// hint was measured at 8 µs on its target, with flushes and compactions, and 3 µs on its
-    /// holder.
-    public static let recordCost = 512
-    /// Slows comparisons about fourfold under load.
-    private static let comparisonCost = 5 * recordCost
-
-    /// Slows key-by-key moves about as much.
-    private static let movingCost = 4 * recordCost
+    /// A record's fixed cost in bytes: about 5 µs per record against 10 ns per byte.
+    static let recordCost = 512
+    /// The same for one that is read and written together with its neighbours.
+    public static let bulkRecordCost = 128
 
     /// The rate is adjusted after an interval with enough samples, or after the maximum.
     private static let intervalNs: UInt64 = 100_000_000
@@ -43,7 +41,7 @@ public struct Pacer: Sendable {
     /// A calm interval adds 1/32 of the level, at least `levelStep`: a halving is undone in two
     /// seconds, and full speed takes ten. Slow start is four times as steep.
     private static let levelMax = 1024
-    private static let levelStart = 64
+    private static let levelStart = 32
     private static let levelStep = 4
     /// A burst is 2 ms of the rate, since timers have 1 ms resolution. Under load `burstMax` (about
     /// 0.5 ms), plus half for arrears, bounds how long clients wait in one pass.
@@ -56,6 +54,7 @@ public struct Pacer: Sendable {
     /// Up to 20 ms of the minimum rate is made up later, at 1.5 times the speed, since timers fire
     /// late on a busy machine.
     private static let arrearsPerSecond = 50
+    private static let leaseNs: UInt64 = 1_000_000_000
 
     public var settings: Settings
     private var level = Self.levelStart
@@ -63,6 +62,7 @@ public struct Pacer: Sendable {
     private var ramp = Self.levelStart
     private var commands = LatencyBaseline()
     private var passes = LatencyBaseline()
+    private var transits = LatencyBaseline()
     private var intervalStartNs: UInt64 = 0
     private var spentInInterval = 0
     /// Negative after a record larger than the grant.
@@ -71,8 +71,6 @@ public struct Pacer: Sendable {
     /// The current pass and what it has spent.
     private var passNs: UInt64 = 0
     private var spentInPass = 0
-    /// Whether a grant was denied in this interval.
-    private var wasThrottled = false
     /// Client requests from peers in this interval.
     private var peerRequests = 0
     private var probeIntervalsLeft = 0
@@ -80,8 +78,8 @@ public struct Pacer: Sendable {
     private var lastQuietNs: UInt64 = 0
     /// Whether the last interval had no client load, local or from peers.
     private var isIdle = false
-    /// Whether it had too few local commands to judge by.
-    private var hasFewCommands = false
+    /// Until then another thread may be working at `rate`.
+    private var leasedUntilNs: UInt64 = 0
 
     public init(_ settings: Settings = Settings()) { self.settings = settings }
 
@@ -94,8 +92,10 @@ public struct Pacer: Sendable {
         return max(settings.rateMin, settings.rateMax / Self.levelMax * min(level, ramp))
     }
 
-    private var levelMin: Int {
-        min(Self.levelMax, settings.rateMin / max(1, settings.rateMax / Self.levelMax))
+    private var levelMin: Int { level(of: settings.rateMin) }
+
+    private func level(of rate: Int) -> Int {
+        min(Self.levelMax, rate / max(1, settings.rateMax / Self.levelMax))
     }
 
     // MARK: What the shard reports
@@ -105,6 +105,9 @@ public struct Pacer: Sendable {
 
     /// A peer has sent a request on behalf of a client.
     public mutating func notePeerRequest() { peerRequests &+= 1 }
+
+    /// See `TransitDelay`.
+    public mutating func noteTransit(delayNs: UInt64) { transits.note(ns: delayNs) }
 
     /// A pass's duration is how long clients' and peers' requests have waited.
     public mutating func notePass(ns: UInt64) { passes.note(ns: ns) }
@@ -117,48 +120,45 @@ public struct Pacer: Sendable {
         let isSampled = max(commands.sampleCount, passes.sampleCount) >= Self.samplesWanted
         guard isSampled || elapsedNs >= Self.intervalNsMax else { return }
         let floor = Int(clamping: elapsedNs / 1000) * settings.rateMin / 1_000_000
-        let isQuiet = spentInInterval <= floor + floor / 4
         let granted = Int(clamping: elapsedNs / 1000) * rate / 1_000_000
-        let isHeldBack = wasThrottled || spentInInterval >= granted - granted / 4
-        wasThrottled = false
-        // Always judge both, since each learns its own baseline. The first half of a probe still
+        let spent = max(spentInInterval, intervalStartNs < leasedUntilNs ? granted : 0)
+        let isQuiet = spent <= floor + floor / 4
+        // Always judge all, since each learns its own baseline. The first half of a probe still
         // has earlier work in flight.
         let isListening = probeIntervalsLeft > 0 && probeIntervalsLeft <= Self.probeIntervals / 2
-        let verdicts = (
-            commands.judge(isQuiet: isQuiet, isListening: isListening),
-            passes.judge(isQuiet: isQuiet, isListening: isListening)
-        )
-        intervalStartNs = nowNs
-        spentInInterval = 0
-        hasFewCommands = verdicts.0 == .idle
-        isIdle = hasFewCommands && peerRequests < LatencyBaseline.samplesMin
-        peerRequests = 0
-        guard !probesBaseline(isQuiet: isQuiet, isIdle: verdicts.0 == .idle, nowNs) else { return }
-        switch verdicts {
-        case (.disturbed, _): slowDown()
-        // Long passes delay nobody on an idle shard.
-        case (_, .disturbed) where !isIdle: slowDown()
-        case (.idle, _): speedUp(by: level, ramp)
+        let own = commands.judge(isQuiet: isQuiet, isListening: isListening)
+        let pass = passes.judge(isQuiet: isQuiet, isListening: isListening)
+        let transit = transits.judge(isQuiet: isQuiet, isListening: isListening)
+        let wasIdle = isIdle
+        isIdle = own == .idle && peerRequests < LatencyBaseline.samplesMin
+        (intervalStartNs, spentInInterval, peerRequests) = (nowNs, 0, 0)
+        let isSure = own == .idle ? transits.isSure : commands.isSure
+        guard !probesBaseline(isQuiet: isQuiet, isSure: isSure, nowNs) else { return }
+        guard !isIdle else { return (level, ramp) = (Self.levelMax, Self.levelMax) }
+        // Commands show the whole delay, so the transit time matters only where there are none.
+        switch (own == .idle ? transit : own, pass) {
+        case (.disturbed, _), (_, .disturbed): slowDown()
         case (.unsure, _): break
-        case (.calm, _): speedUp(by: level / 32, ramp / 8)
+        case (.calm, _), (.idle, _): speedUp(by: level / 32, ramp / 8)
         }
-        // Work throttled to the minimum rate looks quiet, and would never speed up when idle.
-        if isQuiet, !isHeldBack || !isIdle { ramp = Self.levelStart }
+        // A rate that is not used is not known to be harmless, and halving it would change nothing
+        // (RFC 7661).
+        let usedRate = wasIdle ? 0 : spent * 1000 / Int(clamping: elapsedNs / 1_000_000)
+        ramp = min(ramp, max(level(of: usedRate + usedRate / 2), Self.levelStart, levelMin))
     }
 
     /// Whether background work is paused to measure the baseline.
-    private mutating func probesBaseline(isQuiet: Bool, isIdle: Bool, _ nowNs: UInt64) -> Bool {
+    private mutating func probesBaseline(isQuiet: Bool, isSure: Bool, _ nowNs: UInt64) -> Bool {
         if isQuiet || isIdle { lastQuietNs = nowNs }
         if probeIntervalsLeft > 0 {
             probeIntervalsLeft = isIdle ? 0 : probeIntervalsLeft - 1
             return probeIntervalsLeft > 0
         }
-        let pauseNs = commands.isSure ? Self.probePeriodNs : Self.probePeriodNs / 30
+        let pauseNs = isSure ? Self.probePeriodNs : Self.probePeriodNs / 30
         guard lastQuietNs == 0 || nowNs - lastQuietNs > pauseNs else { return false }
         probeIntervalsLeft = Self.probeIntervals
         lastQuietNs = nowNs
-        commands.forget()
-        passes.forget()
+        forgetSamples()
         return true
     }
 
@@ -167,12 +167,17 @@ public struct Pacer: Sendable {
         ramp = min(Self.levelMax, ramp + max(rampStep, Self.levelStep))
     }
 
-    /// Discards the samples, which say nothing about the new rate.
     private mutating func slowDown() {
         // A level below the minimum rate would only delay recovery.
         level = max(min(level, ramp) / 2, levelMin)
+        forgetSamples()
+    }
+
+    /// They say nothing about a new rate.
+    private mutating func forgetSamples() {
         commands.forget()
         passes.forget()
+        transits.forget()
     }
 
     // MARK: What background work asks
@@ -194,9 +199,14 @@ public struct Pacer: Sendable {
         }
         if nowNs != passNs { (passNs, spentInPass) = (nowNs, 0) }
         let limit = balance > burst ? burst + burst / 2 : burst
-        let grant = max(0, min(balance, limit - spentInPass))
-        if grant == 0 { wasThrottled = true }
-        return grant
+        return max(0, min(balance, limit - spentInPass))
+    }
+
+    /// The rate for a thread that paces itself, such as a backup's. For a second it counts as
+    /// spent, so that the delay which it causes does not become the baseline.
+    public mutating func leaseRate(nowNs: UInt64) -> Int {
+        leasedUntilNs = nowNs + Self.leaseNs
+        return rate
     }
 
     private func burst(of rate: Int) -> Int {
@@ -220,33 +230,18 @@ public struct Pacer: Sendable {
         spentInInterval += bytes
     }
 
-    /// Charges for keys compared but not sent, under load only. The minimum rate is meant for
-    /// urgent work (hints, empty replicas); anti-entropy at that rate doubles clients' p99.
-    mutating func noteCompared(keys: Int) {
-        if !isIdle { spend(max(0, keys) * Self.comparisonCost) }
-    }
-
-    /// Charges for records moved key by key while all other replicas exist, which is not urgent.
-    mutating func noteMoved(records: Int) {
-        if !isIdle { spend(records * Self.movingCost) }
-    }
-
     /// Charges for records streamed off the loop. They delay no pass, so an idle shard streams at
     /// full speed at once.
     mutating func noteStreamed(bytes: Int, records: Int) {
-        let cost = isIdle ? bytes : bytes + records * Self.recordCost
+        let cost = isIdle ? bytes : bytes + records * Self.bulkRecordCost
         spend(cost * rate / max(1, streamRate))
     }
 
-    /// Pass times do not show a stream's CPU and disk use. If all clients are at other nodes, their
-    /// p99 is unknown, so streams run at the minimum rate.
-    private var streamRate: Int {
-        isIdle ? settings.streamRateMax : hasFewCommands ? settings.rateMin : rate
-    }
+    private var streamRate: Int { isIdle ? settings.streamRateMax : rate }
 
     /// The size of a streamed chunk: about 30 ms of the rate.
     var chunkBytes: Int {
-        min(max(streamRate / (isIdle ? 32 : 128), 4 << 10), 512 << 10)
+        min(max(streamRate / (isIdle ? 32 : 64), 4 << 10), 512 << 10)
     }
 
     /// Whether a chunk may be an SST file of this size: on an idle shard, if the rate allows eight

@@ -8,7 +8,7 @@ public import MartletRecords
 /// numbered by `closeBatch`.
 public enum ShardEffect: Sendable {
     /// Read these records; the token comes back in `read`. Sources take turns at the disk; nil is
-    /// the node itself.
+    /// the node itself. Several objects are a `ReadAhead`, whose values may end early.
     case read(
         InlineFirst<[UInt8]>, ReadToken, for: RequestSource?, after: Hold)
     /// Scan `from..<to` off the loop, within the limits; the token comes back in `scanned`.

@@ -125,7 +125,7 @@ final class BackupTask {
         }
         let nowNs = SystemClock.monotonicNs()
         if nowNs - lookedNs > Self.lookNs {
-            (lookedNs, bytesPerSecond) = (nowNs, max(1, services.backgroundRate))
+            (lookedNs, bytesPerSecond) = (nowNs, max(1, services.leaseBackgroundRate()))
         }
         // What a pause has cost is not made up for.
         dueNs = max(dueNs, nowNs - min(nowNs, Self.lookNs))

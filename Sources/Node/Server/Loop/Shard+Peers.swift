@@ -92,6 +92,8 @@ extension Shard: PeerHost {
             lookup = .write(Position(rawValue: key.position))
         } else if case .check(_, let key, _, _, _) = message {
             lookup = .read(Position(rawValue: key.position))
+        } else if case .lock(_, let key, _, _, _) = message {
+            lookup = .read(Position(rawValue: key.position))
         } else if case .forward = message {
             // Whether it may still begin depends on the clock, which has just been read.
             return apply(.received(consume message, from: node, link: link, header))

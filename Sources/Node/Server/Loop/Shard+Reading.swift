@@ -2,12 +2,14 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletPlatform
 internal import MartletRecords
+internal import MartletStorage
 
 /// Reading the records that the data plane does not hold in memory.
 extension Shard {
     func read(
         _ keys: InlineFirst<[UInt8]>, _ token: ReadToken, for source: RequestSource?
     ) {
+        if token.family == .objects, keys.count > 1 { return readAhead(Array(keys), token) }
         let isCacheUseful = memoryOdds.isWorthIt()
         if isCacheUseful {
             let found = RecordReading.read(
@@ -20,6 +22,17 @@ extension Shard {
             LoadTurns.Load(keys: keys, token: token, fillsCache: isCacheUseful), for: source)
         // The rest follows at the end of the pass, which may bring more.
         if loads.isPlenty { submitLoads() }
+    }
+
+    /// Errors are not reported, since the keys are then loaded one by one.
+    private func readAhead(_ keys: [[UInt8]], _ token: ReadToken) {
+        let (storage, mailbox) = (services.storage, services.mailboxes[index])
+        let isAccepted = services.backgroundWorkers.submit {
+            let values = try? storage.readHeads(keys, bytesMax: LoadRoom.recordSizeMin)
+            let outcome = values.map { ReadOutcome.values(InlineFirst($0)) } ?? .unreadable
+            mailbox.send(.call { $0.shard?.apply(.read(token, outcome)) })
+        }
+        if !isAccepted { apply(.read(token, .overloaded)) }
     }
 
     func submitLoads() {

@@ -242,6 +242,10 @@ final class Shard {
 
     func noteForeground(ns: UInt64) { dataPlane.pacer.noteForeground(serviceNs: ns) }
 
+    func noteTransit(delayNs: UInt64) { dataPlane.pacer.noteTransit(delayNs: delayNs) }
+
+    func leaseBackgroundRate() -> Int { dataPlane.pacer.leaseRate(nowNs: loop.now.monotonicNs) }
+
     func letsClientGoOn() -> Bool {
         guard services.lateWriters[index].isFull else { return true }
         areClientsHeld = true

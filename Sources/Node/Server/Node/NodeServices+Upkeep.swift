@@ -20,11 +20,9 @@ extension NodeServices: UpkeepServices {
     }
 
     /// A loop that does not answer at once is busy.
-    var backgroundRate: Int {
-        let settings = configuration.current
-        let shares = try? collect(timeoutMs: 50) { $0.dataPlane.pacer.share }
-        let rate = Double(settings.backgroundRateMax) * (shares?.min() ?? 0)
-        return max(settings.backgroundRateMin, Int(rate))
+    func leaseBackgroundRate() -> Int {
+        let rates = try? collect(timeoutMs: 50) { $0.leaseBackgroundRate() }
+        return max(configuration.current.backgroundRateMin, (rates?.min() ?? 0) * shardCount)
     }
 
     func heal(_ arcs: [ClosedRange<Position>], keys: [ObjectKey]) -> UInt64? {

@@ -52,6 +52,7 @@ final class PeerConnection: StreamHandler {
     private var ownLife: UInt64 = 0
     /// False once a message has been served under `id`.
     private var mayMove = true
+    private var transitDelay = TransitDelay()
     /// The feature levels that the other side supports.
     private var levels = FeatureLevel.supported
     private var reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
@@ -353,6 +354,11 @@ final class PeerConnection: StreamHandler {
             let host = host
             if let node { host.hear(messages.header, from: node) }
             let channel = output.channel
+            // The WAN's delay says nothing about this node. Not every frame has a time.
+            if channel == nil, case let sentNs = messages.header.clocks.monotonicNs, sentNs > 0 {
+                let delayNs = transitDelay.measure(sentNs: sentNs, nowNs: SystemClock.monotonicNs())
+                host.noteTransit(delayNs: delayNs)
+            }
             while let message = try messages.next() {
                 if case .control(let bytes) = message {
                     takeControl(bytes, from: node)

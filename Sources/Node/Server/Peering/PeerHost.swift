@@ -30,6 +30,8 @@ protocol PeerHost: AnyObject {
 
     /// The other side's clock showed `remoteNs` at `atNs` of this one.
     func hearClock(of node: NodeNumber, remoteNs: UInt64, atNs: UInt64)
+    /// See `TransitDelay`.
+    func noteTransit(delayNs: UInt64)
     /// A frame with a later epoch makes the control plane fetch the topology.
     func hear(_ header: PeerFrameHeader, from node: NodeNumber)
     /// A node says something on the connection that this one opened.

@@ -44,7 +44,7 @@ extension NodeAdmin {
         }
         let keys = ShardFigures.sum(figures ?? []).keys.estimate(partitions: held).live
         measures.vnodeSeconds =
-            Double((bytes + keys * Pacer.recordCost) / held)
+            Double((bytes + keys * Pacer.bulkRecordCost) / held)
             / Double(configuration.backgroundRateMax)
         return measures
     }

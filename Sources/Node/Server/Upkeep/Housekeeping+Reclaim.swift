@@ -54,7 +54,7 @@ extension Housekeeping {
             $0.next(topology, of: services.nodeID, bytes: services.storage.tableBytes(at:))
         }
         guard let next, reclaim(next.positions) else { return }
-        let restMs = next.keptBytes * 1000 / UInt64(services.backgroundRate)
+        let restMs = next.keptBytes * 1000 / UInt64(services.leaseBackgroundRate())
         leftoversRestNs.store(SystemClock.monotonicNs() + restMs * 1_000_000, ordering: .relaxed)
     }
 
@@ -65,7 +65,7 @@ extension Housekeeping {
             let count = try reclaimer.withLock { reclaimer throws(StorageError) in
                 try reclaimer.step(
                     storage, nowNs: { SystemClock.monotonicNs() },
-                    bytesPerSecond: { services.backgroundRate })
+                    bytesPerSecond: { services.leaseBackgroundRate() })
             }
             for _ in 0..<count { services.noteReclaim() }
         } catch {

@@ -39,7 +39,7 @@ protocol UpkeepServices: AnyObject, Sendable {
     var backgroundWorkers: WorkerPool { get }
     var fail: @Sendable (String) -> Never { get }
     /// Bytes a second that background work may read or write now, of all shards. Waits for them.
-    var backgroundRate: Int { get }
+    func leaseBackgroundRate() -> Int
 
     /// Runs `work` on the loop of the shard that has the position.
     func run(at position: Position, _ work: @escaping @Sendable (any UpkeepHost) -> Void)

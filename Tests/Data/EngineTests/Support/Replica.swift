@@ -190,6 +190,10 @@ struct Replica {
         apply(.read(loads.removeFirst().token, .value(record)))
     }
 
+    mutating func load(all records: [[UInt8]?], at index: Int = 0) {
+        apply(.read(loads.remove(at: index).token, .values(InlineFirst(records))))
+    }
+
     /// The disk does not give what it was asked for first.
     mutating func failLoad() {
         apply(.read(loads.removeFirst().token, .unreadable))

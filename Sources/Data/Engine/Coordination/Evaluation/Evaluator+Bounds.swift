@@ -44,7 +44,7 @@ extension Evaluator {
         nowMs: UInt64
     ) -> Bool {
         switch WriteNeeds(mutation, of: operation).space {
-        // A write to a hash removes its expired fields, and nothing else does.
+        // A write to a hash removes its expired fields.
         case .growth:
             object.expiredFieldCount(nowMs: nowMs) * object.meanCellSize
                 < max(1, operation.payloadSize)

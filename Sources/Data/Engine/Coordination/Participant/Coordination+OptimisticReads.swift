@@ -28,7 +28,7 @@ extension Coordination {
         {
             return false
         }
-        if store.mayHaveChanged(handle, sinceNs: sinceNs, context) { return false }
+        if store.mayHaveChanged(handle, sinceNs: sinceNs, &context) { return false }
         guard sinceNs < now.monotonicNs else { return true }
         let startMs = now.wallMs - min(now.wallMs, (now.monotonicNs - sinceNs) / 1_000_000 + 1)
         return !store.withObject(handle) { $0.hasExpired(afterMs: startMs, untilMs: now.wallMs) }

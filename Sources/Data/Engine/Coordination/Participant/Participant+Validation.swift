@@ -47,7 +47,7 @@ extension Participant {
         let countsOwn =
             isOwnUnchanged != nil
             || !store.mayHaveChanged(
-                branch.key.position, batch: .max, sinceNs: branch.startedNs, context)
+                branch.key.position, batch: .max, sinceNs: branch.startedNs, &context)
         let bounded = request.consistency.bounded(by: replicas.primaries)
         let isStrict = context.routing.isStrict(branch.key)
         let needed = max(bounded.r, isStrict ? replicas.primaries / 2 + 1 : 0)

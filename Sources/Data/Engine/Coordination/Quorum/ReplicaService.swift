@@ -111,7 +111,7 @@ struct ReplicaService: Sendable {
         if injected(.checksBeforeSync) { isDurable = false }
         let hold = Hold(batch: store.batch(of: handle), isDurable: isDurable)
         var answer = PeerMessage.same(id: id)
-        let isYoung = sinceNs != 0 && store.mayHaveChanged(handle, sinceNs: sinceNs, context)
+        let isYoung = sinceNs != 0 && store.mayHaveChanged(handle, sinceNs: sinceNs, &context)
         if isYoung || store.withObject(handle, { $0.fingerprint != fingerprint }),
             BackgroundRequestKind(of: id) != .expiry
                 || !store.confirmsExpiry(of: handle, atMs: fingerprint)

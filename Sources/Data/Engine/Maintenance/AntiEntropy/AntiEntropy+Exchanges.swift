@@ -225,10 +225,8 @@ extension AntiEntropy {
                 }
             } else {
                 let wanted = records.wanted(indices, before: rest.from)
-                context.pacer.noteCompared(keys: records.count - wanted.count)
                 if case let entries = wanted.entries, !entries.isEmpty {
-                    pairs.all[one.pair].work += Self.charge(
-                        entries, of: one.partition, to: one.peer, &context)
+                    pairs.all[one.pair].work += Self.charge(entries, &context)
                     let id = wait(index, .sending(rest: rest), for: one.peer, nowNs)
                     send(.handoff(id: id, entries: entries), for: one, &context)
                     return true
@@ -248,17 +246,11 @@ extension AntiEntropy {
     }
 
     /// Counts, and pays for, objects that are sent to a replica that lacks them.
-    static func charge(
-        _ entries: [HandoffEntry], of partition: PartitionID, to node: NodeNumber,
-        _ context: inout ShardContext
-    ) -> RepairWork {
+    static func charge(_ entries: [HandoffEntry], _ context: inout ShardContext) -> RepairWork {
         let bytes = entries.reduce(0) { $0 + $1.size }
         context.counters.keysRepaired += UInt64(entries.count)
         context.counters.bytesRepaired += UInt64(bytes)
         context.pacer.spend(bytes)
-        if context.routing.canWait(partition, for: node) {
-            context.pacer.noteMoved(records: entries.count)
-        }
         return RepairWork(keys: UInt64(entries.count), bytes: UInt64(bytes))
     }
 

@@ -104,9 +104,6 @@ struct KeyComparisons: MaintenanceJob {
             return requester.refuse(.unreadable, &context)
         }
         let difference = one.digests.compare(with: own.digests, insists: mode != .usual)
-        if !requester.isPurge {
-            context.pacer.noteCompared(keys: own.records.count - difference.missed.count)
-        }
         var wanted = difference.wanted
         // Nothing is sent to or from a replica that may hold purged values.
         var entries =
@@ -123,7 +120,7 @@ struct KeyComparisons: MaintenanceJob {
         guard !entries.isEmpty else { return requester.respond(response, &context) }
         let id = sending.issue(
             (requester, response, mode), to: [requester.node], deadlineNs: one.deadlineNs)
-        let work = AntiEntropy.charge(entries, of: partition, to: requester.node, &context)
+        let work = AntiEntropy.charge(entries, &context)
         outbox.post(.antiEntropy(.sent(work, partition, to: requester.node)), &context)
         context.send(.handoff(id: id, entries: entries), to: requester.node, about: one.replicas)
     }

@@ -18,6 +18,9 @@ struct IncomingHandoff: InFlight {
     var refused: [HandoffRefusal] = []
     /// The batch that holds the last of the stores.
     var batch: UInt64 = 0
+    /// Whether its local copies have been requested, and the load that reads them, if any.
+    var hasReadAhead = false
+    var load: UInt64?
 
     fileprivate var bytes: Int { entries.reduce(0) { $0 + $1.record.count } }
 
@@ -44,18 +47,21 @@ struct IncomingHandoff: InFlight {
 
 /// Merges what hinted handoff and anti-entropy send to this replica, and so sets their pace.
 ///
-/// Objects are merged one at a time, as the pacer allows: merging whole chunks as they arrive would
-/// keep clients waiting. Hints are acknowledged after an fsync, and only then are more sent.
+/// A chunk's keys are neighbours, so a worker reads their local copies together. The objects are
+/// then merged a few at a time, as the pacer allows: whole chunks would keep clients waiting. Hints
+/// are acknowledged after an fsync, and only then are more sent.
 struct HandoffReceiver: MaintenanceJob {
     /// A few from each of some hundred holders.
     private static let chunksMax = 512
     /// With fewer, there is room for the full windows of several holders.
-    static let chunksFew = 64
+    static let chunksFew = 128
     /// As many as of the values that wait for the disk otherwise.
     private static let bytesMax = ShardSettings.parkedBytesMax
     /// Between two fsyncs for chunks. A disk that does little but sync delays every writer, and
     /// holders have enough in flight to wait this long.
-    private static let syncPauseNs: UInt64 = 25_000_000
+    private static let syncPauseNs: UInt64 = 50_000_000
+    /// Chunks whose local copies are read at once.
+    private static let readsAheadMax = 4
 
     var outbox = Outbox<MaintenanceNotice>()
     private(set) var wakeNs = UInt64.max
@@ -104,14 +110,21 @@ struct HandoffReceiver: MaintenanceJob {
         for chunk in exchange(&waiting, with: []) { refuse(chunk, .epoch, &context) }
     }
 
-    private mutating func mergeWaiting(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        while !waiting.isEmpty, context.mayWorkInBackground(orWakeAt: &wakeNs) {
+    mutating func mergeWaiting(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        while let first = waiting.first, context.mayWorkInBackground(orWakeAt: &wakeNs) {
+            for chunk in waiting.prefix(Self.readsAheadMax) {
+                _ = chunks.update(chunk) { handoff in
+                    guard !exchange(&handoff.hasReadAhead, with: true) else { return }
+                    let keys = handoff.entries.lazy.map { ObjectKey($0.key) }
+                    handoff.load = store.readAhead(keys, &context)
+                }
+            }
+            if let load = chunks[first]?.load, store.isReadingAhead(load) { return }
             merge(waiting.removeFirst(), &store, &context)
         }
     }
 
-    /// Merges objects up to one whose local copy has to be loaded. Its neighbours are in the same
-    /// block, so they are in memory once it is.
+    /// Merges objects up to one whose local copy has to be loaded.
     private mutating func merge(
         _ chunk: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
@@ -119,7 +132,7 @@ struct HandoffReceiver: MaintenanceJob {
         while handoff.next < handoff.entries.count {
             guard context.mayWorkInBackground(orWakeAt: &wakeNs) else {
                 _ = chunks.update(chunk) { $0 = handoff }
-                return waiting.append(chunk)
+                return waiting.insert(chunk, at: 0)
             }
             let entry = handoff.entries[handoff.next]
             let key = ObjectKey(entry.key)
@@ -132,7 +145,8 @@ struct HandoffReceiver: MaintenanceJob {
                 if KeyLoad.begin(key, task: chunk, awaitsRepair: true, &store, &context) { return }
                 return refuse(chunk, .overloaded, &context)
             }
-            context.pacer.spend(entry.record.count + Pacer.recordCost)
+            context.pacer.spend(entry.record.count + Pacer.bulkRecordCost)
+            store.cache.discardIfReadAhead(handle)
             if handoff.isHint, let source = handoff.sources.last,
                 !Self.mergeFetched(key, from: source, handle, &store, &context)
             {
@@ -199,7 +213,7 @@ struct HandoffReceiver: MaintenanceJob {
         hold = context.batches.left(of: hold)
         if injected(.handsOverBeforeStoring) { hold = .none }
         let isKeepingUp = chunks.count < Self.chunksFew
-        let window = isKeepingUp ? HintDelivery.windowBytesMax : HintDelivery.windowBytesMin
+        let window = HintDelivery.windowBytes(forRate: isKeepingUp ? context.pacer.rate : 0)
         let response = PeerMessage.handedOver(
             id: handoff.id, windowBytes: UInt64(window), refused: handoff.refused)
         respond(to: handoff, response, after: hold, &context)

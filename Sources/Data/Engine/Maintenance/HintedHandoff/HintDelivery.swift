@@ -15,20 +15,26 @@ struct HintDelivery: Sendable {
         let since: UInt64
     }
 
-    /// A chunk is one message, read and built in one pass of the holder's loop. At 1 µs per hint it
-    /// delays clients by a tenth of a millisecond.
-    static let chunkMax = ScanLimits(entriesMax: 96, bytesMax: 64 << 10)
+    /// A chunk is one message, built in one pass of the holder's loop. At 1 µs per hint it delays
+    /// clients by a quarter of a millisecond.
+    static let chunkMax = ScanLimits(entriesMax: 256, bytesMax: 64 << 10)
+    /// The full chunks of release 0.2.0 have no more.
+    private static let fullCountMin = 96
 
     /// Whether a chunk is so large that more hints are likely to follow. Stored hints are larger
     /// than those sent, so half the bytes suffice.
     static func isFull(count: Int, bytes: Int) -> Bool {
-        count >= chunkMax.entriesMax || count > 1 && bytes >= chunkMax.bytesMax / 2
+        count >= fullCountMin || count > 1 && bytes >= chunkMax.bytesMax / 2
     }
 
-    /// What a receiver allows in flight, including `Pacer.recordCost` for each record. Chunks wait
-    /// to share an fsync, which should cover many. With many holders, each gets one or two chunks.
-    static let windowBytesMin = 2 * chunkMax.bytesMax
-    static let windowBytesMax = 16 * chunkMax.bytesMax
+    /// What a receiver allows in flight, in the pacer's unit: what it merges between two fsyncs,
+    /// with a margin.
+    static func windowBytes(forRate rate: Int) -> Int {
+        min(max(rate / 4, 2 * chunkMax.bytesMax), 64 * chunkMax.bytesMax)
+    }
+
+    /// Clients' writes queue behind hints on a slow WAN.
+    static let remoteWindowBytesMax = 12 * chunkMax.bytesMax
     /// The pause doubles with each failure, so that a target that refuses everything is left alone.
     private static let pauseNsMin: UInt64 = 250_000_000
     private static let pauseNsMax: UInt64 = 30_000_000_000

@@ -24,8 +24,8 @@ struct HintedHandoff: MaintenanceJob {
         let partition: PartitionID
         /// The last change to a hint before these were read.
         let since: UInt64
-        /// Each key, with the size of its hint and the record name of a patch.
-        var hints: [(key: ObjectKey, size: Int, patchName: [UInt8]?)] = []
+        /// Each key, with the name and the size of its hint's record.
+        var hints: [(key: ObjectKey, name: [UInt8], size: Int, isPatch: Bool)] = []
         /// What it takes of the receiver's window.
         var bytes = 0
     }
@@ -208,6 +208,8 @@ struct HintedHandoff: MaintenanceJob {
     ) {
         var chunk = empty
         var entries: [HandoffEntry] = []
+        entries.reserveCapacity(records.count)
+        chunk.hints.reserveCapacity(records.count)
         for record in records {
             // A scrub finds what cannot be read. It must not stop the others.
             guard let key = try? HintRecord.parseKey(record.key),
@@ -216,18 +218,16 @@ struct HintedHandoff: MaintenanceJob {
                 context.counters.corruptRecords += 1
                 continue
             }
-            chunk.hints.append(
-                (
-                    key, record.key.count + record.value.count,
-                    ObjectPatch.isPatch(hint.record) ? record.key : nil
-                ))
-            chunk.bytes += record.key.count + record.value.count + Pacer.recordCost
+            let size = record.key.count + record.value.count
+            chunk.hints.append((key, record.key, size, ObjectPatch.isPatch(hint.record)))
+            chunk.bytes += size + Pacer.bulkRecordCost
             entries.append(HandoffEntry(key: PeerKey(key), record: hint.record))
         }
         guard !entries.isEmpty else { return }
         if injected(.dropsHintsEarly) {
             for hint in chunk.hints {
-                store.hints.remove(hint.key, patchName: hint.patchName, of: chunk.target, &context)
+                store.hints.remove(
+                    hint.key, name: hint.name, isPatch: hint.isPatch, of: chunk.target, &context)
             }
         }
         let deadlineNs = context.now.monotonicNs + Self.timeoutNs
@@ -257,7 +257,9 @@ struct HintedHandoff: MaintenanceJob {
         guard let index = runningDelivery(to: chunk.target) else {
             fatalError("a chunk of hints has outlived its pass")
         }
-        deliveries[index].windowBytes = Int(clamping: windowBytes)
+        let isRemote = context.routing.regions.isRemote(response.node)
+        deliveries[index].windowBytes = min(
+            Int(clamping: windowBytes), isRemote ? HintDelivery.remoteWindowBytesMax : .max)
         var account = store.hints.accounts.account(chunk.target, chunk.partition)
         var isKept = [Bool](repeating: false, count: chunk.hints.count)
         for refusal in refused where isKept.indices.contains(refusal.index) {
@@ -278,10 +280,11 @@ struct HintedHandoff: MaintenanceJob {
             var isUnchanged = store.hints.isUnchangedSinceRead(
                 hint.key, of: chunk.target, since: chunk.since)
             // A patch never changes, but it may have been dropped.
-            if hint.patchName != nil { isUnchanged = chunk.since >= store.hints.changes.forgotten }
+            if hint.isPatch { isUnchanged = chunk.since >= store.hints.changes.forgotten }
             if injected(.dropsChangedHints) { isUnchanged = true }
             guard isUnchanged else { continue }
-            store.hints.remove(hint.key, patchName: hint.patchName, of: chunk.target, &context)
+            store.hints.remove(
+                hint.key, name: hint.name, isPatch: hint.isPatch, of: chunk.target, &context)
             account.records -= 1
             account.bytes -= hint.size
             removed += 1

@@ -29,7 +29,7 @@ struct ActorRetirement: Sendable {
 
     /// Retires actors of a collection that this node is about to write, after a read of a majority.
     @inline(never)
-    func apply(to object: inout Object, of key: ObjectKey, _ context: borrowing ShardContext) {
+    func apply(to object: inout Object, of key: ObjectKey, _ context: inout ShardContext) {
         var isProven = isProven(context.routing.partition(of: key), context.routing)
         if injected(.retiresActorsEarly) { isProven = true }
         guard isProven else { return }

@@ -346,17 +346,17 @@ struct HintStore: Sendable {
     }
 
     mutating func remove(
-        _ key: ObjectKey, patchName: [UInt8]? = nil, of target: NodeNumber,
+        _ key: ObjectKey, name: [UInt8], isPatch: Bool, of target: NodeNumber,
         _ context: inout ShardContext
     ) {
-        if let patchName { return context.write(.delete(.hints, key: patchName)) }
+        context.write(.delete(.hints, key: name))
+        guard !isPatch else { return }
         let number = context.batches.open
         _ = cache.update(key) { entry in
             entry.copies.removeAll { $0.target == target }
             entry.batch = number
         }
         dropBatch = number
-        context.write(.delete(.hints, key: HintRecord.key(target, key)))
     }
 
     // MARK: Accounts and bounds

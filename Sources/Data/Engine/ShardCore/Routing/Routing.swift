@@ -376,12 +376,6 @@ struct Routing: Sendable {
             : holders.count == 2 && holders.contains(node)
     }
 
-    /// Whether `node` is receiving the partition and none of its primaries is lost.
-    func canWait(_ partition: PartitionID, for node: NodeNumber) -> Bool {
-        guard let transfer = transfer(of: partition), transfer.isCopying else { return false }
-        return transfer.newcomer == node && !primaries(of: partition).contains(where: isLost)
-    }
-
     /// The replicas, without looking for fallbacks.
     func primaries(of partition: PartitionID) -> ArraySlice<NodeNumber> {
         table.replicas(of: partition)
