@@ -40,7 +40,10 @@ def usage(node: Node) -> list[float]:
 
 
 class Soak:
-    """The first node is never restarted, so that its leaks add up. The second serves Sidekiq."""
+    """The first node is never restarted, so that its leaks add up.
+
+    It also serves Sidekiq, which drops the jobs that it has popped if its server goes away.
+    """
 
     def __init__(self, binaries: Path, group: Nodes) -> None:
         self.binaries, self.group = binaries, group
@@ -54,8 +57,7 @@ class Soak:
         print(f"{time.monotonic() - self.began:5.0f} s  {text}", flush=True)
 
     def restart(self, is_crash: bool) -> None:
-        # Sidekiq itself loses a job if the reply to its BRPOP is lost.
-        node = random.choice(self.nodes[2 if is_crash else 1:])
+        node = random.choice(self.nodes[1:])
         self.say(f"{'killing' if is_crash else 'restarting'} {node.name}")
         (node.kill if is_crash else node.stop)()
         time.sleep(random.uniform(0, 10))
@@ -104,7 +106,7 @@ class Soak:
     def run(self, seconds: float) -> None:
         clients = Clients(self.nodes)
         with contextlib.ExitStack() as stack:
-            sidekiq = Sidekiq(self.nodes[1], self.group.folder, stack)
+            sidekiq = Sidekiq(self.nodes[0], self.group.folder, stack)
             pool = stack.enter_context(ThreadPoolExecutor(8))
             stack.callback(clients.stop.set)
             running = [pool.submit(clients.repeat, clients.use_cache, 0.01) for _ in range(2)] + [
