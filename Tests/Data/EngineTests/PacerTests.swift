@@ -196,6 +196,21 @@ private struct Foreground {
         #expect(load.pacer.rate < 2 * load.spent)
     }
 
+    @Test func `the rate grows although one record takes many intervals`() {
+        var pacer = Pacer(Pacer.Settings(rateMax: 100_000_000, rateMin: 1_000_000))
+        var records = 0
+        for step in 1...40_000 as ClosedRange<UInt64> {
+            let nowNs = step * 1_000_000
+            if step > 20_000, pacer.grant(nowNs: nowNs) > 0 {
+                pacer.spend(8_000_000)
+                records += 1
+            }
+            pacer.noteForeground(serviceNs: 1_000_000)
+            pacer.tick(nowNs: nowNs)
+        }
+        #expect(100...251 ~= records)
+    }
+
     @Test func `steady disturbance is never taken for the usual`() {
         var load = Foreground()
         load.pass(seconds: 5, commands: 20, isWorking: false)

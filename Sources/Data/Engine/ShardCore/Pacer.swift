@@ -142,8 +142,10 @@ public struct Pacer: Sendable {
         case (.calm, _), (.idle, _): speedUp(by: level / 32, ramp / 8)
         }
         // A rate that is not used is not known to be harmless, and halving it would change nothing
-        // (RFC 7661).
-        let usedRate = wasIdle ? 0 : spent * 1000 / Int(clamping: elapsedNs / 1_000_000)
+        // (RFC 7661). A large record uses the rate until it is paid for.
+        let isInDebt = balance < 0 && nextGrantNs(nowNs: balanceNs) > nowNs
+        let used = wasIdle ? 0 : max(spent, isInDebt ? granted : 0)
+        let usedRate = used * 1000 / Int(clamping: elapsedNs / 1_000_000)
         ramp = min(ramp, max(level(of: usedRate + usedRate / 2), Self.levelStart, levelMin))
     }
 
