@@ -12,6 +12,7 @@ building: Untyped = setup
 
 SOURCE = Path(__file__).resolve().with_suffix(".cc")
 EXTENSIONS = SOURCE.parents[3] / "Sources/C/CRocksDBEvents"
+SHARED_SOURCES = ["checksum.cc", "memtable.cc", "order.cc", "yield.cc"]
 LIBRARIES = [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd", "xxhash"]
 
 
@@ -20,8 +21,8 @@ def start(programs: Untyped, nodes: int) -> Untyped:
     if not program.exists():
         building.run([
             "g++", "-std=c++20", "-O2", "-DNDEBUG", "-I", EXTENSIONS / "include", "-o", program,
-            SOURCE, EXTENSIONS / "memtable.cc", EXTENSIONS / "order.cc",
-            *(f"-l{name}" for name in LIBRARIES)])
+            SOURCE, *(EXTENSIONS / name for name in SHARED_SOURCES),
+            "-Wl,--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm", *(f"-l{name}" for name in LIBRARIES)])
     ports, processes = serving.free_ports(nodes), []
     for index in range(nodes):
         line = [program, "data", *ports[index:], *ports[:index]]
