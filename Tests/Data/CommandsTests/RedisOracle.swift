@@ -23,7 +23,7 @@ final class RedisOracle: Sendable {
     struct Failure: Error { var text: String }
 
     init() throws {
-        let port = try Self.freePort()
+        let port = Ports.take(1)[0]
         let process = Process()
         process.executableURL = URL(fileURLWithPath: Self.programPath)
         process.arguments = [
@@ -100,20 +100,6 @@ final class RedisOracle: Sendable {
         address.sin_port = port.bigEndian
         address.sin_addr.s_addr = UInt32(0x7F00_0001).bigEndian
         return address
-    }
-
-    private static func freePort() throws -> UInt16 {
-        let probe = Glibc.socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        defer { close(probe) }
-        var address = loopback(0)
-        var size = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let failed = unsafe withUnsafeMutablePointer(to: &address) { pointer in
-            unsafe pointer.withMemoryRebound(to: sockaddr.self, capacity: 1) { generic in
-                unsafe bind(probe, generic, size) != 0 || getsockname(probe, generic, &size) != 0
-            }
-        }
-        guard !failed else { throw Failure(text: "no free port") }
-        return UInt16(bigEndian: address.sin_port)
     }
 
     private static func connect(to port: UInt16) throws -> Int32 {

@@ -12,7 +12,8 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
-from releases.nodes import HOST, free_port
+from ports import reserve_port
+from releases.nodes import HOST
 
 KEY = "AKIAMARTLETTEST"
 SECRET = "never/in+any/output"
@@ -29,14 +30,14 @@ def seaweed_command(program: str, folder: Path, port: int) -> list[str]:
         f"-s3.config={folder}/s3.json", f"-s3.port={port}", "-s3.port.iceberg=0",
         "-master.telemetry=false", "-master.volumeSizeLimitMB=256", "-volume.max=100",
         *(f"-{part}.localSocket={folder}/{part}.sock" for part in ["filer", "s3"]),
-        *(f"-{part}.port={free_port()}" for part in parts),
-        *(f"-{part}.port.grpc={free_port()}" for part in [*parts, "s3"])]
+        *(f"-{part}.port={reserve_port()}" for part in parts),
+        *(f"-{part}.port.grpc={reserve_port()}" for part in [*parts, "s3"])]
 
 
 @contextlib.contextmanager
 def server(folder: Path, seaweed: str | None) -> Iterator[int]:
     """Starts that SeaweedFS, or else moto. Yields the port on which it is going to listen."""
-    port = free_port()
+    port = reserve_port()
     line = [sys.executable, "-m", "moto.server", "-H", HOST, "-p", str(port)]
     if seaweed:
         line = seaweed_command(seaweed, folder, port)

@@ -1,7 +1,6 @@
 """Nodes and Redis servers on free loopback ports, which end with their test."""
 
 import os
-import socket
 import subprocess
 import tempfile
 import time
@@ -13,6 +12,7 @@ from typing import Any
 import redis  # type: ignore[import]
 from manual.cluster import HOST, SERVING, environment
 from manual.cluster import Node as AdminPorts
+from ports import reserve_port
 
 BINARIES = Path(os.environ["BINARIES"])
 TIMEOUT_SECONDS = 180
@@ -28,12 +28,6 @@ def wait_until(what: str, condition: Callable[[], object]) -> None:
 
 def connect(port: int, **options: Any) -> Any:
     return redis.Redis(HOST, port, socket_timeout=TIMEOUT_SECONDS, **options)
-
-
-def free_port() -> int:
-    with socket.socket() as probe:
-        probe.bind((HOST, 0))
-        return int(probe.getsockname()[1])
 
 
 class Sandbox:
@@ -77,21 +71,15 @@ class Sandbox:
     def start_redis(
         self, settings: Callable[[int], str], port: int = 0
     ) -> tuple[subprocess.Popen[bytes], int]:
-        """Redis cannot choose its port, so another one is tried if that has been taken."""
-        for _ in range(10):
-            chosen = port or free_port()
-            log = f"redis-{chosen}.log"
-            words = ["redis-server", "--bind", HOST, "--save", "", *settings(chosen).split()]
-            process = self.start(log, *words)
-            if self.becomes_ready(process, log):
-                return process, chosen
-        raise AssertionError(f"Redis did not start:\n{self.log(log)}")
-
-    def becomes_ready(self, process: subprocess.Popen[bytes], log: str) -> bool:
+        port = port or reserve_port()
+        log = f"redis-{port}.log"
+        words = ["redis-server", "--bind", HOST, "--save", "", *settings(port).split()]
+        process = self.start(log, *words)
         wait_until(
             "Redis", lambda: "Ready to accept" in self.log(log) or process.poll() is not None
         )
-        return process.poll() is None
+        self.test.assertIsNone(process.poll(), self.log(log))
+        return process, port
 
 
 class Node:

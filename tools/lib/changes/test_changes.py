@@ -8,12 +8,12 @@ from typing import Any
 import redis
 from manual.cluster import HOST
 
+from ports import reserve_port
 from changes.servers import (
     BINARIES,
     Node,
     Sandbox,
     connect,
-    free_port,
     wait_until,
     wait_until_whole,
 )
@@ -321,7 +321,7 @@ class Mirror(Case):
     def test_one_keyspace_to_a_redis_cluster(self) -> None:
         def settings(port: int) -> str:
             return (
-                f"--port {port} --cluster-enabled yes --cluster-port {free_port()} "
+                f"--port {port} --cluster-enabled yes --cluster-port {reserve_port()} "
                 f"--cluster-config-file nodes-{port}.conf"
             )
 

@@ -8,6 +8,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 from typing import Any
 
+from ports import reserve_port
 from releases.nodes import (
     HOST,
     WAIT_SECONDS_MAX,
@@ -15,7 +16,6 @@ from releases.nodes import (
     Failure,
     ReplyError,
     environment,
-    free_port,
     wait_for,
 )
 
@@ -40,7 +40,7 @@ def kill(process: Process) -> None:
 
 class Redis:
     def __init__(self, stack: ExitStack, folder: Path, program: str, *options: object) -> None:
-        self.port = free_port()
+        self.port = reserve_port()
         self.address = f"{HOST}:{self.port}"
         self.url = f"redis://{self.address}"
         folder /= f"redis-{self.port}"

@@ -17,6 +17,7 @@ from contextlib import ExitStack, closing
 from pathlib import Path
 
 from manual.examples import matches, steps
+from ports import reserve_port
 from releases.nodes import (
     HOST,
     WAIT_SECONDS_MAX,
@@ -25,7 +26,6 @@ from releases.nodes import (
     Nodes,
     ReplyError,
     form_cluster,
-    free_port,
     run,
     wait_for,
 )
@@ -449,7 +449,7 @@ class Following(Migrating):
         self.assertEqual(source.info("sync_full"), "1")
 
     def test_tls_and_an_acl_user(self) -> None:
-        certificate, key, port = self.folder / "certificate", self.folder / "key", free_port()
+        certificate, key, port = self.folder / "certificate", self.folder / "key", reserve_port()
         run(Path("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
             "-nodes", "-subj", "/CN=redis", "-addext", f"subjectAltName=IP:{HOST}",
             "-keyout", key, "-out", certificate)
@@ -523,7 +523,7 @@ class Valkey(EverySource):
 class Slow(Migrating):
     def test_a_redis_cluster_with_failovers_and_resharding(self) -> None:
         servers = [
-            self.redis("--cluster-enabled", "yes", "--cluster-port", free_port(),
+            self.redis("--cluster-enabled", "yes", "--cluster-port", reserve_port(),
                        "--cluster-node-timeout", 5000) for _ in range(6)]
         addresses = [server.address for server in servers]
         run(Path("redis-cli"), "--cluster", "create", *addresses, "--cluster-replicas", 1,

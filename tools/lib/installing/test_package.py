@@ -3,13 +3,14 @@
 import http.client
 import os
 import re
-import socket
 import stat
 import subprocess
 import tempfile
 import unittest
 from functools import partial
 from pathlib import Path
+
+from ports import reserve_port
 
 from installing.containers import Image, StatefulSet
 from installing.helptext import Help
@@ -179,17 +180,10 @@ class PackageTests(unittest.TestCase):
         run([CHECKOUT / "tools/install", "--uninstall", "--prefix", prefix])
         self.assertEqual([path.name for path in prefix.rglob("*") if path.is_file()], ["mine"])
 
-    def reserve_port(self) -> int:
-        """A port that nobody else is given, and that a server with SO_REUSEADDR can listen on."""
-        holder = self.enterContext(socket.socket())
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind(("127.0.0.1", 0))
-        return int(holder.getsockname()[1])
-
     def test_three_installed_nodes_serve_with_the_settings_of_the_stateful_set(self) -> None:
         workload = StatefulSet(Image())
         ports = {
-            (pod, port): self.reserve_port()
+            (pod, port): reserve_port()
             for pod in workload.pods
             for port in workload.ports.values()
         }

@@ -4,13 +4,13 @@ import contextlib
 import os
 import shlex
 import signal
-import socket
 import subprocess
 import time
-from collections.abc import Iterator
 from pathlib import Path
 
-from manual.cluster import HOST, TIMEOUT_SECONDS, ClusterError, environment, wait_until
+from ports import reserve_port
+
+from manual.cluster import TIMEOUT_SECONDS, ClusterError, environment, wait_until
 from manual.examples import PRELUDE, matches, replace_ports, steps
 from manual.pages import Page
 
@@ -27,9 +27,8 @@ def run(page: Page, binaries: Path, folder: Path) -> list[str]:
     blocks = [block for block in page.blocks() if block.info == INFO]
     if not blocks:
         return [f"{page.name}: no block is marked '{INFO}'"]
-    with contextlib.ExitStack() as stack:
-        ports = {port: stack.enter_context(reserved_port()) for port in PORTS}
-        shell = stack.enter_context(contextlib.closing(Shell(binaries, folder)))
+    ports = {port: str(reserve_port()) for port in PORTS}
+    with contextlib.closing(Shell(binaries, folder)) as shell:
         shell.execute(replace_ports(PRELUDE, ports) + NODE)
         for block in blocks:
             try:
@@ -38,15 +37,6 @@ def run(page: Page, binaries: Path, folder: Path) -> list[str]:
             except ClusterError as error:
                 return [f"{block.place}: {error}"]
     return []
-
-
-@contextlib.contextmanager
-def reserved_port() -> Iterator[str]:
-    """A port that a node can listen on, and that the kernel assigns to nobody while it is down."""
-    with socket.socket() as holder:
-        holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        holder.bind((HOST, 0))
-        yield str(holder.getsockname()[1])
 
 
 class Shell:

@@ -11,6 +11,8 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Self
 
+from ports import reserve_port
+
 from .checks import TIMEOUT_SECONDS, Failure, wait_until
 
 PASSWORD = "dashboard-password"
@@ -69,14 +71,6 @@ def encode(command: Sequence[str | bytes]) -> bytes:
     return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words)
 
 
-def free_ports(count: int) -> list[int]:
-    sockets = [socket.create_server(("127.0.0.1", 0)) for _ in range(count)]
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
-    return ports
-
-
 class Cluster:
     def __init__(self, binaries: Path, directory: Path) -> None:
         self.binaries = binaries
@@ -104,7 +98,7 @@ class Cluster:
 
     def start(self, name: str, settings: dict[str, object]) -> Node:
         """Starts a node, which is not one of `nodes`, and waits until it is ready."""
-        client, peer, admin = free_ports(3)
+        client, peer, admin = (reserve_port() for _ in range(3))
         settings = {
             "data-dir": self.directory / name, "listen": f"127.0.0.1:{client}",
             "peer-listen": f"127.0.0.1:{peer}", "admin-listen": f"127.0.0.1:{admin}", "shards": 1,

@@ -5,11 +5,12 @@ import json
 import os
 import socket
 import subprocess
-import threading
 import time
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, Self
+
+from ports import reserve_port
 
 HOST = "127.0.0.1"
 WAIT_SECONDS_MAX = 120
@@ -18,9 +19,6 @@ SETTINGS: dict[str, object] = {
     "shards": "2", "partitions": "64", "memory": "64mb", "disk-floor": "16mb",
     "request-timeout-ms": "10000", "overload-delay-ms": "0",
 }  # fmt: skip
-
-_ports_used: set[int] = set()
-_ports_lock = threading.Lock()
 
 
 class Failure(Exception):
@@ -53,17 +51,6 @@ def wait_for(what: str, condition: Callable[[], object]) -> None:
             problem = f": {error}"
         time.sleep(0.1)
     raise Failure(f"timed out waiting for {what}{problem}")
-
-
-def free_port() -> int:
-    """A port that is free now, and that this process has not returned before."""
-    with _ports_lock:
-        while True:
-            with socket.create_server((HOST, 0)) as server:
-                port: int = server.getsockname()[1]
-            if port not in _ports_used:
-                _ports_used.add(port)
-                return port
 
 
 def environment() -> dict[str, str]:
@@ -123,7 +110,7 @@ class Node:
         folder.mkdir(parents=True, exist_ok=True)
         self.name = folder.name
         self.data = folder / "data"
-        self.port, self.peer_port, self.admin_port = ports or [free_port() for _ in range(3)]
+        self.port, self.peer_port, self.admin_port = ports or [reserve_port() for _ in range(3)]
         self.binaries = Path()
         # Added to the environment of its processes.
         self.variables: dict[str, str] = {}
