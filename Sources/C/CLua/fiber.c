@@ -41,6 +41,8 @@ static int64_t now_ns(void) {
 }
 
 static void arm(int64_t delay_ns) {
+    // ThreadSanitizer runs handlers inside its own runtime, which must not be suspended.
+    if (__has_feature(thread_sanitizer)) return;
     thread.is_armed = true;
     timer_settime(thread.timer, 0, &(struct itimerspec){.it_value.tv_nsec = delay_ns}, NULL);
 }
@@ -113,10 +115,14 @@ bool fiber_create(Fiber *fiber) {
     return false;
 }
 
-void fiber_destroy(Fiber *fiber) { munmap(fiber->mapping, GUARD_SIZE + STACK_SIZE); }
+void fiber_destroy(Fiber *fiber) {
+    sanitizer_discard(&fiber->own_stack);
+    munmap(fiber->mapping, GUARD_SIZE + STACK_SIZE);
+}
 
 static void enter(void) {
     Fiber *fiber = thread.starting;
+    sanitizer_arrive(&fiber->caller_stack);
     set_running(fiber);
     fiber->body(fiber);
 }
@@ -124,6 +130,7 @@ static void enter(void) {
 void fiber_start(Fiber *fiber, void (*body)(Fiber *)) {
     fiber->body = body;
     fiber->remaining_ns = SLICE_NS;
+    sanitizer_prepare(&fiber->own_stack, fiber->mapping + GUARD_SIZE, STACK_SIZE);
     context_prepare(&fiber->own, fiber->mapping + GUARD_SIZE, STACK_SIZE, enter);
 }
 
@@ -137,7 +144,9 @@ martlet_lua_step fiber_resume(Fiber *fiber) {
     fiber->deadline_ns = now_ns() + fiber->remaining_ns;
     fiber->is_yield_due = false;
     thread.starting = fiber;
+    sanitizer_leave(&fiber->caller_stack, &fiber->own_stack);
     context_switch(&fiber->caller, &fiber->own);
+    sanitizer_arrive(&fiber->own_stack);
     bool has_yielded = fiber->step == martlet_lua_step_yielded;
     fiber->remaining_ns = has_yielded ? SLICE_NS : fiber->deadline_ns - now_ns();
     return fiber->step;
@@ -149,7 +158,9 @@ void fiber_suspend(martlet_lua_step step) {
     Fiber *fiber = thread.running;
     set_running(NULL);
     fiber->step = step;
+    sanitizer_leave(&fiber->own_stack, &fiber->caller_stack);
     context_switch(&fiber->own, &fiber->caller);
+    sanitizer_arrive(&fiber->caller_stack);
     set_running(fiber);
 }
 

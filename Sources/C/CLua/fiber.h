@@ -16,11 +16,14 @@
 
 #include "context.h"
 #include "martlet_lua.h"
+#include "sanitizers.h"
 
 typedef struct Fiber {
     char *mapping;
     Context own;
     Context caller;
+    SanitizedStack own_stack;
+    SanitizedStack caller_stack;
     void (*body)(struct Fiber *);
     martlet_lua_step step;
     /// What remains of the time slice. A slice continues across requests.

@@ -31,7 +31,8 @@ import Testing
 
     @Test func `pure targets import nothing but pure targets`() {
         let allowed = table.pure
-        for file in Repository.sources where allowed.contains(file.target) {
+        for file in Repository.sources where allowed.contains(file.target) && !file.isSanitizerLock
+        {
             // The safe function over xxHash is all that a pure target sees of C.
             let isWrapper = file.target == "Hashing"
             let mayLock = file.target == "Injection" || file.path.hasSuffix("Pages/Locked.swift")

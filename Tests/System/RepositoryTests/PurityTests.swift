@@ -8,7 +8,7 @@ import Testing
     /// What decides in the client library is pure, too, though it is no target of its own.
     private static let files = Repository.sources.filter {
         pure.contains($0.target) || $0.path.hasPrefix("Sources/Client/MartletClient/Core/")
-    }
+    }.filter { !$0.isSanitizerLock }
     /// Hashing wraps C, in the one place where pure code needs it. MartletBuild has an attribute
     /// that keeps the commit out of other modules' code.
     private static let safe = files.filter { !["Hashing", "MartletBuild"].contains($0.target) }
@@ -39,6 +39,15 @@ import Testing
         // The page cache is shared with workers. It holds only copies of immutable pages.
         let files = Self.files.filter { !$0.path.hasSuffix("Pages/Locked.swift") }
         #expect(files.flatMap { $0.code(matching: words) } == [])
+    }
+
+    @Test func `ThreadSanitizer sees the locks of every target that it checks`() {
+        let seen = Repository.sources.filter(\.isSanitizerLock).map(\.target)
+        let exempt = seen + ["Simulator", "martlet-sim", "martlet-bench"]
+        let others = Repository.sources.filter {
+            !exempt.contains($0.target) && $0.imports.contains { $0.module == "Synchronization" }
+        }
+        #expect(others.flatMap { $0.code(matching: /\bMutex\b/) } == [])
     }
 
     @Test func `pure targets do no input or output`() {

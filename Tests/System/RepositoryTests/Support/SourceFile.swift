@@ -17,6 +17,9 @@ struct SourceFile {
     /// The target that the file belongs to: the folder below its group.
     var target: String { String(path.split(separator: "/").dropFirst(2).first ?? "") }
 
+    /// Whether it is the `Mutex` that only builds with ThreadSanitizer have.
+    var isSanitizerLock: Bool { path.hasSuffix("/SeenMutex.swift") }
+
     /// The modules that the file imports. Ours are named by their folders, as in Package.swift.
     var imports: [(module: String, line: Int)] {
         codeLines.enumerated().compactMap { index, line in

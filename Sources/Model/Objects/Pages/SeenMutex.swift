@@ -1,0 +1,1 @@
+../../../Node/Platform/SeenMutex.swift
