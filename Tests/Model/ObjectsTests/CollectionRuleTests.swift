@@ -22,6 +22,19 @@ struct CollectionRuleTests {
         #expect(try merged() == "a b c")
     }
 
+    @Test mutating func `a later record does not bring back what was dropped without an event`()
+        throws
+    {
+        a.add("flushed")
+        a.nowMs += 5
+        a.add("kept")
+        try b.take(a)
+        b.object.dropEntries(upTo: Timestamp(wallMs: 1_002))
+        a.add("new")
+        try b.take(a)
+        #expect(b.text == "kept new")
+    }
+
     @Test mutating func `an add beats a concurrent remove and a concurrent DEL`() throws {
         a.add("x", "y")
         try b.take(a)

@@ -33,6 +33,18 @@ import Testing
         #expect(throws: DecodingError.self) { try Object(decoding: bytes + [0]) }
     }
 
+    @Test func `skimming keeps all but the strings, and still checks them`() throws {
+        let object = try sample()
+        var bytes = [9] + object.encoded() + [9]
+        let range = 1..<bytes.count - 1
+        let skimmed = try Object(skimming: bytes, at: range)
+        #expect(skimmed.fingerprint == object.fingerprint && skimmed.lifetime == object.lifetime)
+        #expect(skimmed.payloadSize == 0 && object.payloadSize == 1)
+        let value = try #require(bytes.firstIndex(of: UInt8(ascii: "7")))
+        bytes[value] += 1
+        #expect(throws: DecodingError.self) { try Object(skimming: bytes, at: range) }
+    }
+
     @Test func `equal fingerprints mean equal bytes, also where payloads have expired`() throws {
         let object = try sample()
         var expired = object

@@ -48,13 +48,6 @@ extension Cell {
             entries.append(entry)
         }
     }
-
-    /// Moves the reader past a body.
-    static func skip(_ type: CollectionType, in reader: inout ByteReader) throws(DecodingError) {
-        guard try PlainCell(type, from: &reader, within: nil) == nil else { return }
-        var cell = Cell(name: [], key: 0)
-        try cell.readEntries(type, from: &reader, within: nil)
-    }
 }
 
 extension PackedItems {

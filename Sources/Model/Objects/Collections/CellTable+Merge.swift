@@ -67,6 +67,23 @@ extension CellTable {
         return result
     }
 
+    /// Whether the join is `other` as it is: it has seen all that only this side has, and this side
+    /// nothing that only it has. That is how a replica gets most writes to a small collection.
+    /// False also if either is larger than one leaf, or a cell that differs is not plain.
+    func isReplaced(_ context: CausalContext, by other: CellTable, _ otherContext: CausalContext)
+        -> Bool
+    {
+        guard type == other.type, let mine = cells.onlyLeaf, let theirs = other.cells.onlyLeaf
+        else { return false }
+        func isSeen(_ item: PackedItem, by context: CausalContext) -> Bool? {
+            PlainCell(item, type: type).map { context.contains($0.event.dot) }
+        }
+        return typeEntries.allSatisfy { otherContext.contains($0.dot) }
+            && other.typeEntries.allSatisfy { !context.contains($0.dot) }
+            && mine.allSatisfy(beyond: theirs) { isSeen($0, by: otherContext) == true }
+            && theirs.allSatisfy(beyond: mine) { isSeen($0, by: context) == false }
+    }
+
     /// Such tables share no nodes, so comparing them reads all pages. If one has seen more than the
     /// other, they can differ only by what expired without an event, which anti-entropy finds
     /// later.

@@ -50,27 +50,39 @@ struct CellFacts {
     init(
         _ item: PackedItem, type: CollectionType, within context: CausalContext?
     ) throws(DecodingError) {
-        let bytes = item.bytes
-        guard type != .list || ListPosition.isValid(item.name),
-            type != .stream || StreamName.isValid(item.name),
-            type != .hyperLogLog || item.nameRange.isEmpty
+        var reader = ByteReader(item.bytes, in: item.payloadRange)
+        try self.init(
+            name: item.nameRange, key: item.key, from: &reader, of: item.bytes, type: type,
+            within: context)
+        try reader.finish()
+    }
+
+    /// Reads and validates a body.
+    ///
+    /// - Parameter bytes: the reader's buffer, which also has the name.
+    init(
+        name: Range<Int>, key: UInt64, from reader: inout ByteReader, of bytes: [UInt8],
+        type: CollectionType, within context: CausalContext?
+    ) throws(DecodingError) {
+        guard type != .list || ListPosition.isValid(bytes[name]),
+            type != .stream || StreamName.isValid(bytes[name]),
+            type != .hyperLogLog || name.isEmpty
         else { throw .invalid("cell name") }
         // On the wire: never change the mixing of the digest.
         totals.digest =
-            (type.isOrderedByName ? xxh3(bytes.span.extracting(item.nameRange)) : item.key)
+            (type.isOrderedByName ? xxh3(bytes.span.extracting(name)) : key)
             &+ UInt64(type.rawValue)
-        totals.payloadSize = item.nameRange.count
-        totals.encodedSize = item.nameRange.count + item.payloadRange.count
-        var reader = ByteReader(bytes, in: item.payloadRange)
+        totals.payloadSize = name.count
+        let start = reader.offset
         if let plain = try PlainCell(type, from: &reader, within: context) {
             count(plain.event, kind: 0, size: plain.value.count, order: plain.order)
             if type == .sortedSet { index(score: plain.score) }
         } else {
-            var cell = Cell(name: [], key: item.key)
+            var cell = Cell(name: [], key: key)
             try cell.readEntries(type, from: &reader, within: context)
             count(cell, type: type)
         }
-        try reader.finish()
+        totals.encodedSize = name.count + reader.offset - start
     }
 
     /// For an item that was validated before.

@@ -78,16 +78,8 @@ extension Collections {
         of record: [UInt8], within context: CausalContext
     ) throws(DecodingError) -> CellTable {
         let count = try reader.readCount()
-        var builder = CellTableBuilder(type, within: context, size: reader.remaining)
-        for _ in 0..<count {
-            let size = try reader.readCount()
-            let name = reader.offset..<reader.offset + size
-            try reader.skip(size)
-            try Cell.skip(type, in: &reader)
-            try builder.append(
-                name: record.span.extracting(name),
-                body: record.span.extracting(name.upperBound..<reader.offset))
-        }
+        var builder = CellTableBuilder(type, within: context, count: count, size: reader.remaining)
+        for _ in 0..<count { try builder.append(from: &reader, of: record) }
         return builder.finish(typeEntries: events)
     }
 }

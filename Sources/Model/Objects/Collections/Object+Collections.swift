@@ -178,7 +178,22 @@ extension Object {
     /// The merge where at least one side has `collections`.
     @inline(never)
     mutating func mergeCollections(_ other: Object) -> Bool {
-        let before = collections
+        let (before, joined) = (collections, joinedCollections(other))
+        var head = other
+        head.collections = nil
+        collections = nil
+        let isChanged = merge(head)
+        collections = joined
+        return isChanged || joined != before
+    }
+
+    private func joinedCollections(_ other: Object) -> Collections {
+        if let mine = collections, let theirs = other.collections, !mine.isExpired,
+            !theirs.isExpired, mine.tables.count == 1, theirs.tables.count == 1,
+            mine.tables[0].isReplaced(context, by: theirs.tables[0], other.context)
+        {
+            return theirs
+        }
         var joined = Collections()
         for type in CollectionType.allCases {
             let (mine, theirs) = (collections?.table(type), other.collections?.table(type))
@@ -188,14 +203,9 @@ extension Object {
             if !table.isEmpty { joined.tables.append(table) }
         }
         joined.isExpired =
-            before?.isExpired == true && context.includes(other.context)
+            collections?.isExpired == true && context.includes(other.context)
             || other.collections?.isExpired == true && other.context.includes(context)
-        var head = other
-        head.collections = nil
-        collections = nil
-        let isChanged = merge(head)
-        collections = joined
-        return isChanged || joined != before
+        return joined
     }
 
     /// This object as if it had been deleted when its collection expired; nil unless `other` has

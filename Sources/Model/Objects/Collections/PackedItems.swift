@@ -85,8 +85,18 @@ struct PackedItems: Sendable {
     ) {
         let start = bytes.count
         bytes.append(copying: name)
-        let nameEnd = bytes.count
         payload(&bytes)
+        appendSlot(key: key, start: start, nameEnd: start + name.count, hashesKey: hashesKey)
+    }
+
+    /// - Parameter item: the name and then the payload.
+    mutating func append(key: UInt64, nameSize: Int, of item: Span<UInt8>) {
+        let start = bytes.count
+        bytes.append(copying: item)
+        appendSlot(key: key, start: start, nameEnd: start + nameSize, hashesKey: false)
+    }
+
+    private mutating func appendSlot(key: UInt64, start: Int, nameEnd: Int, hashesKey: Bool) {
         var hash = xxh3(bytes.span.extracting(start..<bytes.count)) &+ UInt64(nameEnd - start)
         if hashesKey { hash = Dot(actor: Actor(rawValue: key), counter: 0).fingerprint(salt: hash) }
         slots.append(Slot(key: key, hash: hash, nameEnd: UInt32(nameEnd), end: UInt32(bytes.count)))
@@ -135,10 +145,26 @@ struct PackedItems: Sendable {
     }
 
     /// Ascending, without repetition.
-    var isSorted: Bool {
-        indices.dropFirst().allSatisfy {
-            key(at: $0 - 1) < key(at: $0) || self[$0 - 1].precedes(self[$0])
+    var isSorted: Bool { indices.allSatisfy(isInOrder) }
+
+    /// Whether the item sorts after the one before it.
+    func isInOrder(at index: Int) -> Bool {
+        index == 0 || key(at: index - 1) < key(at: index) || self[index - 1].precedes(self[index])
+    }
+
+    /// Whether `isWanted` holds for each item that `other` lacks or has with another payload. Both
+    /// must be sorted.
+    func allSatisfy(beyond other: PackedItems, _ isWanted: (PackedItem) -> Bool) -> Bool {
+        var next = 0
+        for index in indices {
+            let hash = hash(at: index)
+            if let same = (next..<other.count).first(where: { other.hash(at: $0) == hash }) {
+                next = same + 1
+            } else if !isWanted(self[index]) {
+                return false
+            }
         }
+        return true
     }
 
     func sorted() -> PackedItems {

@@ -78,6 +78,9 @@ struct PackedTree: Sendable {
     }
 
     var limits: PageLimits { pages?.file.cache.limits ?? PageLimits() }
+    /// All items, if they are in one leaf and the tree is not paged.
+    var onlyLeaf: PackedItems? { pages == nil && root?.height == 0 ? root?.node?.items : nil }
+
     var last: PackedItem? { isEmpty ? nil : self[count - 1] }
 
     var count: Int { root?.count ?? 0 }

@@ -274,10 +274,14 @@ extension CellTable {
     }
 
     fileprivate func inInsertionOrder<Element>(_ element: (PackedItem) -> Element) -> [Element] {
-        let orders = cells.map(cells.indices) {
-            PlainCell($0, type: type)?.order ?? Cell($0, type: type).order
+        var orders: [(order: UInt64, rank: Int)] = []
+        orders.reserveCapacity(cells.count)
+        let elements = cells.map(cells.indices) { item in
+            let order = PlainCell(item, type: type)?.order ?? Cell(item, type: type).order
+            orders.append((order, orders.count))
+            return element(item)
         }
-        let elements = cells.map(cells.indices, element)
-        return orders.indices.sorted { orders[$0] < orders[$1] }.map { elements[$0] }
+        orders.sort { $0.order < $1.order }
+        return orders.map { elements[$0.rank] }
     }
 }
