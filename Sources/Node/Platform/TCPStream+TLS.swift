@@ -238,7 +238,6 @@ extension TCPStream {
         layer.phase = .established
         layer.deadline?.close()
         layer.deadline = nil
-        if isReadingPaused { pauseReading() }
         if case .connecting = layer.side { handler?.streamConnected(self) }
         if state == .open, output == nil, layer.unencrypted != nil { drained() }
     }

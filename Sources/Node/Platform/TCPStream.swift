@@ -113,11 +113,13 @@ public final class TCPStream: LoopHandle {
     public var readBytesNow: Int { givesWay ? loop.readBytesOfCrowd : EventLoop.readBytesMax }
 
     /// Stops reading: what the peer sends waits in the kernel, and then at the peer.
-    public func pauseReading() {
-        isReadingPaused = true
-        // A handshake goes on, and pauses at its end.
-        if state == .open, tls == nil || isEncrypted { unsafe uv_read_stop(stream) }
-    }
+    ///
+    /// The socket is watched until something arrives. Most clients send nothing before their reply,
+    /// and a pause then costs no system call.
+    public func pauseReading() { isReadingPaused = true }
+
+    /// A handshake goes on during a pause.
+    private var takesInput: Bool { !isReadingPaused || tls != nil && !isEncrypted }
 
     public func resumeReading() {
         guard isReadingPaused else { return }
@@ -144,8 +146,10 @@ public final class TCPStream: LoopHandle {
                 let base = unsafe handle?.pointee.loop.pointee.data
                 guard let data = unsafe handle?.pointee.data else { return }
                 let stream = unsafe Unmanaged<TCPStream>.fromOpaque(data).takeUnretainedValue()
+                // Without room, libuv reports UV_ENOBUFS instead of reading.
+                let size = stream.takesInput ? stream.readBytesNow : 0
                 unsafe buffer?.pointee = uv_buf_init(
-                    base?.assumingMemoryBound(to: CChar.self), UInt32(stream.readBytesNow))
+                    base?.assumingMemoryBound(to: CChar.self), UInt32(size))
             },
             { handle, count, _ in
                 guard count != 0, let data = unsafe handle?.pointee.data else { return }
@@ -166,6 +170,11 @@ public final class TCPStream: LoopHandle {
     }
 
     private func readEnded(_ status: Int32) {
+        guard takesInput else {
+            // The end of the input is reported again after the pause.
+            unsafe uv_read_stop(stream)
+            return
+        }
         if let tls, tls.phase != .established { return handshakeInterrupted(tls) }
         guard status == UV_EOF.rawValue else { return fail(status, "reading") }
         peerEnded()

@@ -94,6 +94,37 @@ import Testing
         #expect(most <= queuedBytesMax + chunkBytes)
     }
 
+    @Test func `bytes and an end that arrive during a pause are reported after it`() throws {
+        let server = try TestLoop("server")
+        let client = try TestLoop("client")
+        let done = Promise<[String]>()
+        let address = try server.loop.serve { loop in
+            let handler = ClosureHandler()
+            var events: [String] = []
+            handler.received = { stream, bytes in
+                events.append("\(bytes)")
+                stream.pauseReading()
+                if bytes == [1] { stream.write([0]) }
+                Timer(loop: loop) {
+                    events.append("resumed")
+                    stream.resumeReading()
+                }.set(afterMs: 50)
+            }
+            handler.closed = { _, _ in done.keep(events) }
+            return handler
+        }
+        client.loop.connect(to: address) {
+            let handler = ClosureHandler()
+            handler.connected = { stream in stream.write([1]) }
+            handler.received = { stream, _ in
+                stream.write([2])
+                stream.close()
+            }
+            return handler
+        }
+        #expect(try done.wait() == ["[1]", "resumed", "[2]", "resumed"])
+    }
+
     @Test func `closing with bytes queued tells the handler once and drops them`() throws {
         let server = try TestLoop("server")
         let client = try TestLoop("client")
