@@ -50,6 +50,20 @@ import Testing
         #expect(!store.accounts.isCounted(partition))
     }
 
+    @Test mutating func `wake-ups between ticks do not sweep the cache`() {
+        for index in 0..<1000 {
+            _ = store.cache.insert(ObjectKey(Array("\(index)".utf8)), remote, writtenBatch: 0)
+        }
+        store.noteReassignment()
+        for (ms, isSweeping) in [(1000..<1010, true), (1010..<1100, false)] {
+            for now in ms {
+                context.now = Now(monotonicNs: UInt64(now) * 1_000_000, wallMs: UInt64(now))
+                store.sweepMemory(&context)
+            }
+            #expect(store.cache.isSweeping == isSweeping)
+        }
+    }
+
     @Test mutating func `one read serves all waiters in order, within a shared bound`() {
         let loads = [wait(3), wait(2), wait(1), wait(4)]
         #expect(loads == [1, 1, 1, nil])

@@ -118,8 +118,11 @@ extension ReplicaStore {
         leave(others, &context)
     }
 
-    /// Gradually evicts keys that have moved away or that the disk has lost. Called every tick.
-    mutating func sweepMemory(_ context: ShardContext) {
+    /// Gradually evicts keys that have moved away or that the disk has lost.
+    mutating func sweepMemory(_ context: inout ShardContext) {
+        // Paced work wakes the shard up to ten times between its regular ticks.
+        let tick = context.now.monotonicNs / (ShardContext.tickMs * 1_000_000)
+        guard exchange(&lastSweptTick, with: tick) != tick else { return }
         let partitioning = context.routing.partitioning
         if !staleEntries.isEmpty {
             staleEntries.sweep(Self.staleSweptPerTick, partitioning, &cache)

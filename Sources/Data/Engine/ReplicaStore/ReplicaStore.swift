@@ -31,6 +31,7 @@ struct ReplicaStore: Sendable {
     var hints = HintStore()
     var changes = ChangeFilter()
     var staleEntries = StaleEntries()
+    var lastSweptTick: UInt64 = 0
     var expiryTimers = ExpiryTimers()
     var expiries = RecentExpiries()
     var accounts = BoundAccounts()

@@ -88,7 +88,7 @@ struct Rebalance: MaintenanceJob {
     }
 
     mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        store.sweepMemory(context)
+        store.sweepMemory(&context)
         source.tick(&context)
         // Nothing is dropped before a majority has confirmed the topology: a corrupt disk may have
         // brought back an older one.
