@@ -44,7 +44,7 @@ struct WaitLines: Sendable {
             // A pop may try at once unless older waiters need all that there is. A stream reader
             // has just tried, and does so again only if this replica cannot tell what it missed.
             let ahead = state.line.waiters.count
-            let count = WaitedContents(of: key, &store, context).count(for: message.want)
+            let count = WaitedContents(of: key, &store, &context).count(for: message.want)
             let mayTry =
                 message.want.isForStream ? count == nil : ahead == 0 || count ?? .max > ahead
             state.line.append(waiter, nowMs: now.wallMs)
@@ -61,7 +61,7 @@ struct WaitLines: Sendable {
             guard message.step == .pass, endTurn(of: waiter, &state, now), state.turns.isEmpty
             else { break }
             // The pop may have read other replicas before the write reached them.
-            let contents = WaitedContents(of: key, &store, context)
+            let contents = WaitedContents(of: key, &store, &context)
             if contents.isUnknown || contents.count(for: message.want) ?? 0 > 0 {
                 state.dueNs = WaitTiming.end(of: state.retryNs, now)
                 state.retryNs = min(2 * state.retryNs, WaitTiming.pollNs)
@@ -73,7 +73,7 @@ struct WaitLines: Sendable {
             state.hasChanged = true
         case .admitted, .queued, .turn: invariant(false, "a home has got a home's message")
         }
-        advance(&state, &mail, &store, context)
+        advance(&state, &mail, &store, &context)
     }
 
     mutating func noteChange(
@@ -83,7 +83,7 @@ struct WaitLines: Sendable {
         // The last waiter has left since.
         guard var state = states.removeValue(forKey: key) else { return }
         (state.hasChanged, state.retryNs) = (true, WaitTiming.retryNs)
-        advance(&state, &mail, &store, context)
+        advance(&state, &mail, &store, &context)
     }
 
     mutating func tick(
@@ -98,7 +98,7 @@ struct WaitLines: Sendable {
                     let silent = Set(exchange(&state.turns, with: []).map(\.node))
                     state.line.removeAll { $0.expiresNs <= nowNs || silent.contains($0.node) }
                 }
-                advance(&state, &mail, &store, context)
+                advance(&state, &mail, &store, &context)
             }
         }
     }
@@ -120,7 +120,7 @@ struct WaitLines: Sendable {
     /// Begins the next turns if they are due, and puts the state back unless its line is empty.
     private mutating func advance(
         _ state: inout State, _ mail: inout FIFO<WaitEnvelope>, _ store: inout ReplicaStore,
-        _ context: ShardContext
+        _ context: inout ShardContext
     ) {
         guard let oldest = state.line.waiters.first else {
             store.reportedKeys.remove(state.key)
@@ -129,7 +129,7 @@ struct WaitLines: Sendable {
         let isDue = state.dueNs <= context.now.monotonicNs
         if state.turns.isEmpty, state.hasChanged || isDue {
             state.hasChanged = false
-            let contents = WaitedContents(of: state.key, &store, context)
+            let contents = WaitedContents(of: state.key, &store, &context)
             let countMax = context.isOrdered(state.key) ? Self.batchMax : 1
             var next = Self.served(in: state.line, by: contents, countMax: countMax)
             if next.isEmpty, isDue || contents.isUnknown { next = [oldest] }

@@ -13,7 +13,7 @@ enum WaitedContents {
     case stream(StreamView)
     case otherType
 
-    init(of key: ObjectKey, _ store: inout ReplicaStore, _ context: ShardContext) {
+    init(of key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext) {
         guard context.routing.holds(key), let handle = store.peek(key) else {
             self = .unknown
             return

@@ -113,6 +113,8 @@ extension DataPlane {
     /// this one were inlined into another module, it would.
     @inline(never) public mutating func readNextWakeNs() -> UInt64 { nextWakeNs }
 
+    @inline(never) public mutating func readCanReach(_ node: NodeNumber) -> Bool { canReach(node) }
+
     /// When `ticked` may take long, since commands on large values wait for it; .max for never.
     public mutating func readHeavyWorkNs() -> UInt64 { coordination.heavyWorkWakeNs }
 

@@ -19,10 +19,13 @@ extension ShardContext {
         home(among: routing.allReplicas(of: key))
     }
 
-    private func home(among replicas: ReplicaSet) -> NodeNumber? {
-        replicas.nodes.prefix(replicas.primaries).first {
-            $0 == routing.node || routing.canReach($0)
+    /// Mutating, and without a closure, so that the context is not copied.
+    private mutating func home(among replicas: ReplicaSet) -> NodeNumber? {
+        for node in replicas.nodes.prefix(replicas.primaries)
+        where node == routing.node || routing.canReach(node) {
+            return node
         }
+        return nil
     }
 
     /// A client may cache a value that is about to expire. The home's invalidation can come before

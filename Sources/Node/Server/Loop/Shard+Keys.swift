@@ -19,8 +19,6 @@ extension Shard {
 
     var shardCount: Int { services.shardCount }
 
-    func canReach(_ node: NodeNumber) -> Bool { dataPlane.canReach(node) }
-
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) {
         let services = services
         // It would show that there is nothing where something is lost.

@@ -199,6 +199,8 @@ final class Shard {
         if !effects.isEmpty { carryOut() }
     }
 
+    func canReach(_ node: NodeNumber) -> Bool { dataPlane.readCanReach(node) }
+
     /// Whether anybody still waits for what is read.
     func awaits(_ token: ReadToken) -> Bool { dataPlane.readAwaits(token) }
 

@@ -47,6 +47,10 @@ struct PartitionLog: Sendable {
         leader = current
     }
 
+    /// Reads in place. Optional chaining on an element of `PartitionLogs.all` copies the whole log.
+    @inline(__always)
+    mutating func look<Result>(_ body: (inout PartitionLog) -> Result) -> Result { body(&self) }
+
     /// Where commands wait for it.
     var line: Line { .log(slot: replica.positions.lowerBound.slot) }
 

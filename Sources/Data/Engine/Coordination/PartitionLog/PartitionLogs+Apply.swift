@@ -139,7 +139,7 @@ extension PartitionLogs {
             }
             return
         }
-        guard isApplied, let pending = all[index].state?.pending[write.key],
+        guard isApplied, let pending = all[index].look({ $0.state?.pending[write.key] }),
             pending.index == write.index
         else { return }
         all[index].state?.pending[write.key] = nil

@@ -89,7 +89,7 @@ extension PartitionLogs {
         _ context: inout ShardContext
     ) {
         let index = partition.index
-        guard let resignNs = all[index].state?.resignNs, resignNs < .max,
+        guard let resignNs = all[index].look({ $0.state?.resignNs }), resignNs < .max,
             let start = all[index].leader?.start
         else { return }
         let isBusy = all[index].state?.isBusy == true || all[index].replica.commit < start

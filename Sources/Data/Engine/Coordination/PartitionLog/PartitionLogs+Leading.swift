@@ -83,7 +83,7 @@ extension PartitionLogs {
 
     /// Counts the leader's own copy as it is now, once that is durable.
     mutating func mark(_ partition: PartitionID, _ context: inout ShardContext) {
-        guard let ballot = all[partition.index].leader?.ballot else { return }
+        guard let ballot = all[partition.index].look({ $0.leader?.ballot }) else { return }
         var ack = LogMessage.Acknowledgement()
         (ack.ballot, ack.stored) = (ballot, all[partition.index].replica.last)
         ack.applied = all[partition.index].replica.applied

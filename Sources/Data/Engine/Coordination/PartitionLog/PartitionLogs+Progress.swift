@@ -33,15 +33,18 @@ extension PartitionLogs {
         _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (index, nowNs) = (partition.index, context.now.monotonicNs)
-        guard let start = all[index].leader?.start else { return }
-        let wasRecovery = all[index].leader?.isRecovery == true
-        all[index].update { $0.review(&$1, nowNs: nowNs) }
+        var (start, wasRecovery) = (UInt64?.none, false)
+        all[index].update { leader, replica in
+            (start, wasRecovery) = (leader.start, leader.isRecovery)
+            leader.review(&replica, nowNs: nowNs)
+        }
+        guard let start else { return }
         if wasRecovery, all[index].replica.commit >= start {
             context.routing.unverified.noteLogRecovered(partition)
         }
         applyDue(partition, &storeWaiters, &queues, &replies, &store, &context)
         let (applied, commit) = (all[index].replica.applied, all[index].replica.commit)
-        if applied >= start, all[index].state?.isServing == false {
+        if applied >= start, all[index].look({ $0.state?.isServing }) == false {
             all[index].state?.isServing = true
             for lock in all[index].state?.sortedLocks ?? [] {
                 notices.post(.claimArrived(lock.key), &context)
@@ -49,8 +52,8 @@ extension PartitionLogs {
             wakeLog(partition, &queues, &context)
         }
         releaseReplies(partition, &queues, &replies, &context)
-        let releasable = all[index].state?.releasable(commit: commit, nowNs: nowNs) ?? 0
-        let (wasFull, counter) = (all[index].isFull, counter)
+        let releasable = all[index].look { $0.state?.releasable(commit: commit, nowNs: nowNs) } ?? 0
+        let (wasFull, counter) = (all[index].look { $0.isFull }, counter)
         all[index].update { leader, replica in
             replica.drop(through: min(releasable, leader.drained(replica)), &context)
             leader.confirm(replica, counter: counter, &context)
@@ -95,7 +98,7 @@ extension PartitionLogs {
         let index = partition.index
         guard var state = all[index].state.take() else { return }
         let applied = all[index].replica.applied
-        var confirmed = all[index].leader?.confirmedRound ?? 0
+        var confirmed = all[index].look { $0.leader?.confirmedRound } ?? 0
         if injected(.readsWithoutConfirming) { confirmed = .max }
         state.replies.removeAll { held in
             guard held.index <= applied, held.round <= confirmed else { return false }
