@@ -29,6 +29,7 @@ LEAD_SECONDS = 6
 WORK_SECONDS_MAX = 600
 RATIOS_MAX = {"p99": 2, "p99.9": 3}
 HINTS, IDLE_JOIN = "hint delivery", "a join without clients"
+AFTER_JOIN = "four nodes, no work"
 SPEED_UPS_MIN = {HINTS: 2, IDLE_JOIN: 3}
 
 
@@ -49,6 +50,7 @@ class Cluster:
         self.system = programs.start_martlet("Martlet", nodes=3, program=program, **moves.SETTINGS)
         self.entries = self.system.addresses[:2]
         self.rate = 0
+        self.before_join: dict[str, float] = {}
         failing.Drive(programs, self.entries, "load", 60, *CLIENTS).finish()
 
     def maximum_rate(self) -> int:
@@ -123,10 +125,14 @@ class Cluster:
         return not moving.ask(self.system, "/v1/transfers")["moving"]
 
     def join(self) -> Measurement:
-        usual, lead = self.usual_latency(), self.clients(WORK_SECONDS_MAX)
+        self.before_join, lead = self.usual_latency(), self.clients(WORK_SECONDS_MAX)
         self.add_node()
         lead.stop()
-        return self.beside_clients(lambda: self.wait(self.has_settled), usual)
+        return self.beside_clients(lambda: self.wait(self.has_settled), self.before_join)
+
+    def after_join(self) -> Measurement:
+        """What the fourth node's process and forwarding cost on shared cores, without any work."""
+        return Measurement(self.runner.settings.seconds, self.before_join, self.usual_latency())
 
     def idle_join(self) -> Measurement:
         self.runner.settle(self.system)
@@ -139,7 +145,7 @@ class Cluster:
 # In this order on one cluster: the first writes the keys that the others copy.
 CASES: dict[str, Callable[[Cluster], Measurement]] = {
     HINTS: Cluster.hints, "repair": Cluster.repair, "a backup": Cluster.backup,
-    "a join": Cluster.join, IDLE_JOIN: Cluster.idle_join}
+    "a join": Cluster.join, AFTER_JOIN: Cluster.after_join, IDLE_JOIN: Cluster.idle_join}
 
 
 def median_seconds(rounds: list[Measurement]) -> float:
@@ -163,7 +169,7 @@ def cells(rounds: list[Measurement]) -> list[str]:
 
 
 def judge(report: Untyped, case: str, own: list[Measurement], other: list[Measurement]) -> None:
-    for name, goal in RATIOS_MAX.items() if own[0].usual else ():
+    for name, goal in RATIOS_MAX.items() if own[0].usual and case != AFTER_JOIN else ():
         found = median_ratio(own, name)
         report.goal(f"{name} during {case}", f"{found:.2f} ×", f"< {goal} ×", found < goal)
     if other and case in SPEED_UPS_MIN:
