@@ -119,8 +119,8 @@ class Soak:
             self.say(", ".join(f"{n:,} {what}" for what, n in sorted(clients.counts.items())))
             for node in self.nodes:
                 bank.check(node, clients.bank.acknowledged)
-            self.check_growth()
             self.say(sidekiq.finish())
+            self.check_growth()
 
 
 def main() -> int:
