@@ -7,8 +7,8 @@ from typing import Any
 
 import redis
 from manual.cluster import HOST
-
 from ports import reserve_port
+
 from changes.servers import (
     BINARIES,
     Node,
