@@ -9,11 +9,6 @@ extension ClusterScenarios {
 extension ClusterScenarios.AddressScenarios {
     private func voters(_ count: Int) throws -> Cluster {
         let cluster = try Cluster(nodes: count, ["flush": "yes"])
-        try wait(for: "\(count) voters") {
-            try cluster.nodes.allSatisfy {
-                try $0.get("/metrics").body.contains("\nmartlet_consensus_voters \(count)\n")
-            }
-        }
         #expect(try cluster[0].call("SET", "key", "1") == .ok)
         return cluster
     }

@@ -7,16 +7,7 @@ extension ClusterScenarios {
 }
 
 extension ClusterScenarios.AgreementScenarios {
-    /// Three members that all vote: each needs a moment after it has joined.
-    private func threeVoters() throws -> Cluster {
-        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
-        try wait(for: "three voters") {
-            try cluster.nodes.allSatisfy {
-                try $0.get("/metrics").body.contains("\nmartlet_consensus_voters 3\n")
-            }
-        }
-        return cluster
-    }
+    private func threeVoters() throws -> Cluster { try Cluster(nodes: 3, ["flush": "yes"]) }
 
     @Test func `when the leader is lost another decides, and the lost one catches up`() throws {
         let cluster = try threeVoters()

@@ -102,7 +102,7 @@ extension ClusterScenarios.AutoscaleScenarios {
     /// By requests, which mean the same on every machine, as processor time does not. The steady
     /// clients cannot ask a member for more than 200 a second; the rush is thousands for each.
     @Test func `three nodes become five when the load rises, and three when it falls`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let provider = try Provider(["node 4", "node 5"])
         let load = Load(on: cluster.nodes, Load.Plan(clients: 2, seed: 1, pauseUs: 20_000))
         let keys = (0..<200).map { "key:\($0)" }

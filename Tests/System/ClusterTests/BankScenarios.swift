@@ -70,7 +70,7 @@ private final class Bank: Sendable {
 
 extension ClusterScenarios.BankScenarios {
     @Test func `the total never changes, while each node is killed and partitions move`() throws {
-        let cluster = try Cluster.voting(4, ["request-timeout-ms": "10000"])
+        let cluster = try Cluster(nodes: 4, ["request-timeout-ms": "10000"])
         #expect(
             try cluster[0].connect().call(["MSET"] + Bank.accounts.flatMap { [$0, "1000"] }) == .ok)
         let bank = Bank()

@@ -18,7 +18,7 @@ extension ClusterScenarios.CacheScenarios {
     }
 
     @Test func `a cache shrinks while a node is down, which brings no evicted key back`() throws {
-        let cluster = try Cluster.voting(3, ["shards": "2", "partitions": "64"])
+        let cluster = try Cluster(nodes: 3, ["shards": "2", "partitions": "64"])
         // With its key, 1,000 bytes.
         let value = String(repeating: "v", count: 991)
         let keys = (100..<300).map { "cache:\($0)" }

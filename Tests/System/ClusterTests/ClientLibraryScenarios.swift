@@ -168,7 +168,7 @@ extension ClusterScenarios.ClientLibraryScenarios {
     }
 
     @Test func `a token counts once through every node, also after all were killed`() async throws {
-        let cluster = try Cluster.voting(5)
+        let cluster = try Cluster(nodes: 5)
         let text = IdempotencyToken().description
         for isRestarted in [false, true] {
             if isRestarted {
@@ -190,7 +190,7 @@ extension ClusterScenarios.ClientLibraryScenarios {
     @Test func `a session fails rather than go back, and another process goes on with it`()
         async throws
     {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let modest = Consistency(r: .one, w: .one)
         let client = try cluster.client()
         try await client.with(consistency: Consistency(w: .all)).set("cart", to: "old")
@@ -229,7 +229,6 @@ extension ClusterScenarios.ClientLibraryScenarios {
         let network = try ProxyNetwork(nodes: 6)
         let settings = ["request-timeout-ms": "1000", "shards": "1"]
         let cluster = try Cluster(nodes: 5, settings, on: network)
-        try cluster.waitForVoters(5)
         var plan = Load.Plan(clients: 8, seed: 15, pauseUs: 10_000)
         plan.libraries = [try cluster.client(), try cluster.client().once()]
         let load = Load(on: cluster.nodes, plan)
@@ -281,7 +280,7 @@ extension ClusterScenarios.ClientLibraryScenarios {
     @Test func `while a node is killed reads go on, and no increment is lost or made twice`()
         async throws
     {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let client = try cluster.client()
         try await client.set("value", to: "there")
         let tally = Tally()
@@ -316,7 +315,7 @@ extension ClusterScenarios.ClientLibraryScenarios {
     @Test func `a node that stands still holds nobody up for longer than the patience`()
         async throws
     {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let client = try cluster.client { $0.readPatience = .milliseconds(300) }
         for index in 0..<30 { try await client.set("key:\(index)", to: index) }
         cluster[1].pause()

@@ -238,7 +238,7 @@ extension ClusterScenarios.ClientScenarios {
     /// had no error. It ends where a value is wrong.
     @Test(.enabled(if: Installed.clusterClients, "not all clients are installed"))
     func `libraries go on while of five nodes one is killed, one added and one removed`() throws {
-        let cluster = try Cluster.voting(5, ["cluster-mode": "yes", "shards": "1"])
+        let cluster = try Cluster(nodes: 5, ["cluster-mode": "yes", "shards": "1"])
         let (folder, steady) = (cluster[1].folder, "\(Self.scripts)/steady")
         try expectSuccess("cc", ["-o", folder.path("steady"), "\(steady).c", "-lhiredis"])
         let programs = [

@@ -64,7 +64,7 @@ extension ClusterScenarios.CorruptionScenarios {
 
     /// One node loses the files with the flush's deletions, and then another one its manifest.
     @Test func `a node that is recovered after a flush becomes ready`() throws {
-        let cluster = try Cluster.voting(3, Self.settings)
+        let cluster = try Cluster(nodes: 3, Self.settings)
         try fill(cluster[0])
         for node in cluster.nodes.suffix(2) { try node.restart() }
         try cluster.waitUntilReady()
@@ -127,7 +127,7 @@ extension ClusterScenarios.CorruptionScenarios {
     }
 
     @Test func `a corrupt block of facts is refused with advice, and costs no key`() throws {
-        let cluster = try Cluster.voting(3, Self.settings)
+        let cluster = try Cluster(nodes: 3, Self.settings)
         let node = cluster[2]
         try fill(cluster[0])
         try node.restart()
@@ -162,7 +162,7 @@ extension ClusterScenarios.CorruptionScenarios {
 
     /// A cluster in which a node has delivered hints of which one block was corrupt.
     private func corruptHints(at part: Double) throws -> Cluster {
-        let cluster = try Cluster.voting(3, Self.settings)
+        let cluster = try Cluster(nodes: 3, Self.settings)
         let node = cluster[0]
         cluster[2].kill()
         try fill(node)

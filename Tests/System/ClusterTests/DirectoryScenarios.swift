@@ -65,7 +65,7 @@ extension ClusterScenarios.DirectoryScenarios {
     }
 
     @Test func `what was agreed on is kept though a voter was put back`() throws {
-        let cluster = try Cluster.voting(3, ["flush": "yes"])
+        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
         let (leader, restored, behind) = (cluster[0], cluster[1], cluster[2])
         behind.kill()
         try restored.stop()
@@ -94,7 +94,7 @@ extension ClusterScenarios.DirectoryScenarios {
     }
 
     @Test func `nodes whose directories were all copied decide again`() throws {
-        let cluster = try Cluster.voting(3, ["flush": "yes"])
+        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
         for node in cluster.nodes { try node.stop() }
         for node in cluster.nodes { try node.replaceDirectory(with: try node.copyDirectory()) }
         for node in cluster.nodes { try node.start() }
@@ -103,7 +103,7 @@ extension ClusterScenarios.DirectoryScenarios {
     }
 
     @Test func `a node that comes back while another is away decides with the third`() throws {
-        let cluster = try Cluster.voting(3, ["flush": "yes"])
+        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
         cluster[0].kill()
         for inOrder in [true, false] {
             if inOrder { try cluster[1].stop() } else { cluster[1].kill() }
@@ -115,7 +115,7 @@ extension ClusterScenarios.DirectoryScenarios {
     }
 
     @Test func `a copy beside its original ends, and says why`() throws {
-        let cluster = try Cluster.voting(3, ["flush": "yes"])
+        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
         let original = cluster[1]
         #expect(try original.call("SET", "key", "1") == .ok)
         let copy = try Server("copy", settings: ["flush": "yes"])
@@ -133,7 +133,7 @@ extension ClusterScenarios.DirectoryScenarios {
 
     /// Whose members took for gone, and who goes on: one of the two ends.
     @Test func `a copy does not stay beside an original that stood still`() throws {
-        let cluster = try Cluster.voting(3, ["flush": "yes"])
+        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
         let original = cluster[1]
         #expect(try original.call("SET", "key", "1") == .ok)
         original.pause()

@@ -8,7 +8,7 @@ extension ClusterScenarios {
 
 extension ClusterScenarios.DrainFullClusterScenarios {
     @Test func `a node learns that its peers are full, and loses no job`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let node = cluster[0]
         #expect(try node.call("RPUSH", "q", "a", "b", "c", "d") == .integer(4))
         for index in 1...2 { try cluster[index].call("CONFIG", "SET", "disk-floor", "1024gb") }

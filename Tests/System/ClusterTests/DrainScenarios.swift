@@ -100,7 +100,7 @@ extension ClusterScenarios.DrainScenarios {
 
     /// Two nodes, of which the first has a write in flight until the second is resumed.
     private func stalledWrite() throws -> (cluster: Cluster, client: RedisConnection) {
-        let cluster = try Cluster.voting(2, Self.patient)
+        let cluster = try Cluster(nodes: 2, Self.patient)
         let client = try cluster[0].connect()
         #expect(try client.call("SET", "key", "1") == .ok)
         cluster[1].pause()

@@ -46,7 +46,7 @@ extension ClusterScenarios.FlushScenarios {
     }
 
     @Test func `what a node held that was down during a flush does not return with it`() throws {
-        let cluster = try Cluster.voting(3, ["flush": "yes"])
+        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
         let keys = (0..<100).map { "key:\($0)" }
         for key in keys { #expect(try cluster[0].call("SET", key, "old") == .ok) }
         cluster[2].kill()

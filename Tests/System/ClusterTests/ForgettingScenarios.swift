@@ -82,9 +82,6 @@ extension ClusterScenarios.ForgettingScenarios {
 
     @Test func `what clients write while a member is forgotten is there`() throws {
         let cluster = try Cluster(nodes: 5, ["flush": "yes"])
-        try wait(for: "5 voters") {
-            try cluster.nodes.allSatisfy { try $0.metric("martlet_consensus_voters") == 5 }
-        }
         for lost in [5, 4] {
             cluster[lost - 1].kill()
             let left = Array(cluster.nodes[..<(lost - 1)])

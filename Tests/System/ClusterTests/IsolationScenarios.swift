@@ -19,7 +19,7 @@ extension RedisConnection {
 
 extension ClusterScenarios.IsolationScenarios {
     @Test func `racing clients lose no write, in ordered and in linearizable mode`() throws {
-        let cluster = try Cluster.voting(3, ["request-timeout-ms": "5000"])
+        let cluster = try Cluster(nodes: 3, ["request-timeout-ms": "5000"])
         try cluster.setMode("set", "strict:", "mode=linearizable")
         for prefix in ["", "strict:"] {
             try storeOntoSources(cluster.ports, prefix)

@@ -36,7 +36,7 @@ extension ClusterScenarios.JobScenarios {
     }
 
     @Test func `results equal a client's computation, also with a stale replica`() async throws {
-        let cluster = try Cluster.voting(3, ["shards": "2"])
+        let cluster = try Cluster(nodes: 3, ["shards": "2"])
         try fill(cluster)
         cluster[2].kill()
         let connection = try cluster[0].connect()
@@ -78,7 +78,7 @@ extension ClusterScenarios.JobScenarios {
     }
 
     @Test func `a job outlives a node, can be cancelled, and names what it misses`() throws {
-        let cluster = try Cluster.voting(4)
+        let cluster = try Cluster(nodes: 4)
         try fill(cluster)
         _ = try cluster[0].order("keyspace", "set", "cache:", "n=1")
         _ = try cluster.waitForRest()
@@ -109,7 +109,7 @@ extension ClusterScenarios.JobScenarios {
     }
 
     @Test func `the client lists and cancels jobs, and finds hot keys`() async throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try fill(cluster)
         let client = try Martlet(Martlet.Configuration(nodes: ["127.0.0.1:\(cluster.ports[1])"]))
         let endless = ["DKEYS", "MAPREDUCE", "function() while true do end end", Self.add, "ASYNC"]
@@ -125,7 +125,7 @@ extension ClusterScenarios.JobScenarios {
     }
 
     @Test func `jobs and hot keys obey the ACL rules`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try fill(cluster)
         let rules = ["on", ">secret", "~list:*", "+dkeys", "+llen"]
         let admin = try cluster[0].connect()

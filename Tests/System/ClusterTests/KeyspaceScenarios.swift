@@ -29,7 +29,7 @@ extension ClusterScenarios.KeyspaceScenarios {
     @Test func `with two of three nodes dead a keyspace of r = w = 1 goes on, and no other key`()
         throws
     {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try wait(for: "a keyspace") {
             let set = try cluster[1].martletctl("keyspace", "set", "cache:", "r=1", "w=1")
             // On a busy machine there may be no leader for longer than a change waits for one.
@@ -71,7 +71,7 @@ extension ClusterScenarios.KeyspaceScenarios {
     }
 
     @Test func `a minority refuses, and what was made survives the end of all nodes`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try wait(for: "a keyspace") {
             try cluster[0].martletctl("keyspace", "set", "a:", "w=ALL").isSuccess
         }
@@ -97,7 +97,7 @@ extension ClusterScenarios.KeyspaceScenarios {
     }
 
     @Test func `what admins set at all nodes at once is all made, one after the other`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let before = try cluster[0].metric("martlet_topology_epoch")
         let admins = try cluster.nodes.map { node in
             try node.launchMartletctl("keyspace", "set", "of \(node.name):", "r=1")

@@ -8,7 +8,7 @@ extension ClusterScenarios {
 
 extension ClusterScenarios.LargeTransactionScenarios {
     @Test func `a transaction of 100,000 keys is atomic, declared or not`() throws {
-        let cluster = try Cluster.voting(3, ["wal-sync": "1000"])
+        let cluster = try Cluster(nodes: 3, ["wal-sync": "1000"])
         let client = try cluster.nodes[0].connect(timeout: .seconds(120))
         let keys = (0..<100_000).map { "k\($0)" }
         let drain = """
@@ -39,7 +39,7 @@ extension ClusterScenarios.LargeTransactionScenarios {
     }
 
     @Test func `a list of 30 MB is renamed`() throws {
-        let cluster = try Cluster.voting(3, ["wal-sync": "1000"])
+        let cluster = try Cluster(nodes: 3, ["wal-sync": "1000"])
         let client = try cluster.nodes[0].connect(timeout: .seconds(60))
         let push =
             ["RPUSH", "a"] + Array(repeating: String(repeating: "x", count: 1000), count: 500)
@@ -49,7 +49,7 @@ extension ClusterScenarios.LargeTransactionScenarios {
     }
 
     @Test func `a leaving node finishes its script first`() throws {
-        let cluster = try Cluster.voting(4, ["wal-sync": "1000", "request-timeout-ms": "5000"])
+        let cluster = try Cluster(nodes: 4, ["wal-sync": "1000", "request-timeout-ms": "5000"])
         let port = cluster.ports[0]
         let script = """
             local ending = redis.call('time')[1] + 2
@@ -76,7 +76,7 @@ extension ClusterScenarios.LargeTransactionScenarios {
     }
 
     @Test func `restarts and the leave of the arbiter keep commands exclusive`() throws {
-        let cluster = try Cluster.voting(4, ["wal-sync": "1000", "request-timeout-ms": "5000"])
+        let cluster = try Cluster(nodes: 4, ["wal-sync": "1000", "request-timeout-ms": "5000"])
         let ports = Array(cluster.ports[1...])
         let workers = Background {
             Result {

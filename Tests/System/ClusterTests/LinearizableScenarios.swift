@@ -26,7 +26,7 @@ extension Cluster {
 
 extension ClusterScenarios.LinearizableScenarios {
     @Test func `a scan shows writes that followers have not applied yet`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try cluster.setMode("set", "lin:", "mode=linearizable")
         let keys = (0..<40).map { "lin:\($0)" }
         for node in cluster.nodes {
@@ -106,7 +106,7 @@ extension ClusterScenarios.LinearizableScenarios {
     @Test func `keys keep their values through both changes of mode, and a minority refuses`()
         throws
     {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let connection = try cluster[0].connect()
         let members = (0..<200).map { "member\($0)" }
         #expect(try connection.call("SELECT", "3") == .ok)
@@ -141,7 +141,7 @@ extension ClusterScenarios.LinearizableScenarios {
     @Test func `holders of a lock never overlap, and their tokens grow, while nodes are killed`()
         async throws
     {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try cluster.setMode("set", "lock:", "mode=linearizable")
         var configuration = Martlet.Configuration(nodes: cluster.ports.map { "127.0.0.1:\($0)" })
         configuration.timeout = .seconds(30)

@@ -40,7 +40,7 @@ extension ClusterScenarios.LostMemberScenarios {
     // MARK: Forgetting
 
     @Test func `an empty cluster forgets a member that is lost, and grows again`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let lost = cluster[2]
         lost.kill()
         let plan = try cluster[0].martletctl("forget", "--plan", "3")
@@ -63,7 +63,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `the leader and others can be forgotten at once`() throws {
-        let cluster = try Cluster.voting(5)
+        let cluster = try Cluster(nodes: 5)
         // The founder leads.
         cluster[0].kill()
         cluster[3].kill()
@@ -82,7 +82,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `who is up, who asks and who is not a member is not forgotten`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let up = try cluster[0].martletctl("forget", "2")
         #expect(up.ending == .exited(1))
         #expect(up.errors.contains("is reachable: stop it first"))
@@ -97,7 +97,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `what a forgotten member has held is copied to others`() throws {
-        let cluster = try Cluster.voting(4)
+        let cluster = try Cluster(nodes: 4)
         let keys = (0..<64).map { "key:\($0)" }
         for key in keys { #expect(try cluster[0].call("SET", key, "1") == .ok) }
         cluster[3].kill()
@@ -114,7 +114,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `what a member held that is forgotten goes to others`() throws {
-        let cluster = try Cluster.voting(4)
+        let cluster = try Cluster(nodes: 4)
         let keys = (0..<200).map { "key:\($0)" }
         for key in keys { #expect(try cluster[0].call("SET", key, key) == .ok) }
         cluster[3].kill()
@@ -130,7 +130,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `what stand-ins keep for a member that is forgotten goes to others`() throws {
-        let cluster = try Cluster.voting(4, ["n": "1", "w": "1", "r": "1"])
+        let cluster = try Cluster(nodes: 4, ["n": "1", "w": "1", "r": "1"])
         // A key of a node that is down goes to a stand-in, and nowhere else.
         cluster[3].kill()
         var written: String?
@@ -153,7 +153,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `two admins forget one member, and one of them does`() throws {
-        let cluster = try Cluster.voting(4)
+        let cluster = try Cluster(nodes: 4)
         cluster[3].kill()
         let others = Array(cluster.nodes[..<3])
         let runs = try others.map { node in
@@ -169,7 +169,7 @@ extension ClusterScenarios.LostMemberScenarios {
     // MARK: Without a majority
 
     @Test func `what is left of a cluster goes on without the majority that is lost`() throws {
-        let cluster = try Cluster.voting(5, ["flush": "yes"])
+        let cluster = try Cluster(nodes: 5, ["flush": "yes"])
         let keys = (0..<64).map { "key:\($0)" }
         for key in keys { #expect(try cluster[0].call("SET", key, "1") == .ok) }
         for node in cluster.nodes[2...] { node.kill() }
@@ -224,7 +224,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `one of two is enough to go on, and stays so over restarts`() throws {
-        let cluster = try Cluster.voting(2)
+        let cluster = try Cluster(nodes: 2)
         #expect(try cluster[0].call("SET", "key", "1") == .ok)
         cluster[0].kill()
         try wait(for: "the recovery") {
@@ -240,7 +240,7 @@ extension ClusterScenarios.LostMemberScenarios {
     }
 
     @Test func `as long as a majority can be reached nothing is recovered`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         cluster[2].kill()
         let run = try cluster[0].martletctl("recover", "3")
         #expect(run.ending == .exited(1))

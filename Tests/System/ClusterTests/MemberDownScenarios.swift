@@ -10,7 +10,7 @@ extension ClusterScenarios {
 
 extension ClusterScenarios.MemberDownScenarios {
     @Test func `a leave that would cost a quorum is refused, and a wiped node is itself`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let ballast = try Ballast(bytes: 256 << 10, at: cluster[0])
         cluster[2].kill()
         try wait(for: "the dry run to show the refusal") {
@@ -28,7 +28,7 @@ extension ClusterScenarios.MemberDownScenarios {
     }
 
     @Test func `a member without disk space counts as down for a leave`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try cluster[0].call("SET", "key", "1")
         try cluster[2].call("CONFIG", "SET", "disk-floor", "1024gb")
         try wait(for: "the dry run to show the refusal") {
@@ -40,7 +40,6 @@ extension ClusterScenarios.MemberDownScenarios {
 
     @Test func `the only copy is not given up unasked, and a new member can be asked for`() throws {
         let cluster = try Cluster(nodes: 3, ["n": "1"])
-        try cluster.waitForVoters(3)
         _ = try Ballast(bytes: 256 << 10, at: cluster[0])
         cluster[2].kill()
         try FileManager.default.removeItem(atPath: cluster[2].dataDirectory)

@@ -15,7 +15,6 @@ extension ClusterScenarios.MoveFaultScenarios {
             "request-timeout-ms": "500", "probe-period-ms": "200",
         ]) { $1 }
         let cluster = try Cluster(nodes: 3, settings, on: network)
-        try cluster.waitForVoters(3)
         let ballast = try Ballast(bytes: 16 << 20, at: cluster[0])
         // Not at the one that is to leave.
         let load = Load(on: Array(cluster.nodes[1...]), Load.Plan(seed: 24, pauseUs: 5_000))

@@ -116,7 +116,7 @@ extension ClusterScenarios.OrderedModeScenarios {
     }
 
     @Test func `replies stay distinct while a node joins and the first one leaves`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let ports = Array(cluster.ports.dropFirst())
         let commands = (0..<200).map { ["INCR", "count\($0 % 20)"] }
         var replies = try race(ports, commands)
@@ -157,7 +157,7 @@ extension ClusterScenarios.OrderedModeScenarios {
     }
 
     @Test func `a keyspace in available mode takes no locks`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         try wait(for: "the keyspace") {
             try cluster[0].martletctl("keyspace", "set", "fast:", "mode=available").isSuccess
         }

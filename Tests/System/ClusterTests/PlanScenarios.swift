@@ -33,7 +33,7 @@ extension ClusterScenarios.PlanScenarios {
     }
 
     @Test func `two admins stage, commit, pause and abort one plan, and no request fails`() throws {
-        let cluster = try Cluster.voting(3, ["rebalance": "manual"])
+        let cluster = try Cluster(nodes: 3, ["rebalance": "manual"])
         let load = Load(on: cluster.nodes, Load.Plan(seed: 21))
         try load.waitFor(more: 300)
         let late = try cluster.add()
@@ -69,7 +69,7 @@ extension ClusterScenarios.PlanScenarios {
     }
 
     @Test func `of two admins at once each is told what became of the order`() throws {
-        let cluster = try Cluster.voting(3, ["rebalance": "manual"])
+        let cluster = try Cluster(nodes: 3, ["rebalance": "manual"])
         try cluster[0].call("SET", "key", "1")
         try cluster[0].order("leave", "1")
         // Either may go, but not both.
@@ -105,7 +105,7 @@ extension ClusterScenarios.PlanScenarios {
     }
 
     @Test func `pause stops the copying, also of a plan that is made during another`() throws {
-        let cluster = try Cluster.voting(3, Cluster.slowCopying)
+        let cluster = try Cluster(nodes: 3, Cluster.slowCopying)
         let ballast = try Ballast(bytes: 16 << 20, at: cluster[0])
         let load = Load(on: cluster.nodes, Load.Plan(clients: 2, seed: 26, pauseUs: 5_000))
         let late = try cluster.add()
@@ -144,7 +144,6 @@ extension ClusterScenarios.PlanScenarios {
     @Test func `an admin in a minority is told so, and what the majority has made holds`() throws {
         let network = try Network.make(nodes: 3)
         let cluster = try Cluster(nodes: 3, on: network)
-        try cluster.waitForVoters(3)
         try cluster[0].call("SET", "key", "1")
         // The worst case: who is cut off still takes itself for the leader.
         var leader = -1
@@ -172,7 +171,6 @@ extension ClusterScenarios.PlanScenarios {
     @Test func `a dead member is replaced through cuts, a pause and a crash`() throws {
         let network = try Network.make(nodes: 4)
         let cluster = try Cluster(nodes: 3, ["request-timeout-ms": "1000"], on: network)
-        try cluster.waitForVoters(3)
         let load = Load(on: Array(cluster.nodes[..<2]), Load.Plan(seed: 23))
         try load.waitFor(more: 300)
         cluster[2].kill()

@@ -54,7 +54,6 @@ extension ClusterScenarios.ReshapeScenarios {
 
     @Test func `keyspaces get an n of their own, and no request fails`() throws {
         let cluster = try Cluster(nodes: 4)
-        try cluster.waitForVoters(4)
         let ballast = try Ballast(bytes: 2 << 20, at: cluster[0])
         let load = Load(on: cluster.running, Load.Plan(clients: 4, seed: 26, pauseUs: 5_000))
         for (prefix, n) in [("ballast:", 1), ("register:", 4), ("counter:", 2)] {
@@ -94,7 +93,6 @@ extension ClusterScenarios.ReshapeScenarios {
 
     @Test func `partitions double and n goes up and down, and no request fails`() throws {
         let cluster = try Cluster(nodes: 4, Cluster.slowCopying)
-        try cluster.waitForVoters(4)
         let ballast = try Ballast(bytes: 8 << 20, at: cluster[0])
         // Before the load: what is in flight at a node that is killed may fail.
         cluster[3].kill()

@@ -94,7 +94,7 @@ extension ClusterScenarios.RollbackScenarios {
     }
 
     @Test func `partitions that a node was given after its copy was made are unverified`() throws {
-        let cluster = try Cluster.voting(4)
+        let cluster = try Cluster(nodes: 4)
         let restored = cluster[0]
         try restored.stop()
         let copy = try restored.copyDirectory()
@@ -119,7 +119,7 @@ extension ClusterScenarios.RollbackScenarios {
 
     /// The files are the originals, so only the other members can tell, and all of them restart.
     @Test func `an exchanged disk is noticed after a restart of the whole cluster`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let node = cluster[2]
         try write("old", at: node, w: "ALL")
         try node.stop()
@@ -141,7 +141,7 @@ extension ClusterScenarios.RollbackScenarios {
     }
 
     @Test func `backups of all members do not start beside the live cluster`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let folder = try TemporaryFolder()
         try cluster[0].order("backup", folder.path("all"))
         let copies = try (1...3).map {
@@ -165,7 +165,7 @@ extension ClusterScenarios.RollbackScenarios {
     }
 
     @Test func `changing metadata or the path is no rollback`() throws {
-        let cluster = try Cluster.voting(3)
+        let cluster = try Cluster(nodes: 3)
         let node = cluster[1]
         try write("kept", at: node, w: "ALL")
         cluster[2].kill()

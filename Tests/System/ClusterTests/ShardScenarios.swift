@@ -16,7 +16,7 @@ extension ClusterScenarios.ShardScenarios {
     }
 
     @Test func `a replica's requests arrive at the shard that owns their keys`() throws {
-        let cluster = try Cluster.voting(3, ["shards": "4"])
+        let cluster = try Cluster(nodes: 3, ["shards": "4"])
         cluster[2].kill()
         try cluster[2].start()
         try wait(for: "all replicas") {
@@ -33,7 +33,7 @@ extension ClusterScenarios.ShardScenarios {
     }
 
     @Test func `nodes with different numbers of shards replicate to each other`() throws {
-        let cluster = try Cluster.voting(3, ["shards": "4"])
+        let cluster = try Cluster(nodes: 3, ["shards": "4"])
         for (index, shards) in [(1, "3"), (2, "1")] {
             cluster[index].kill()
             cluster[index].settings["shards"] = shards

@@ -49,7 +49,6 @@ def record(binaries: Path, nodes: Nodes, target: Path) -> None:
     _pack(target / "directory.tar.gz", {"single/data": single.data}, tokens)
 
     form_cluster(cluster, binaries)
-    wait_for("three voters", lambda: len(cluster[0].get("/v1/status")["consensus"]["voters"]) == 3)
     tokens = _fill(cluster)
     cluster[2].stop()
     cluster[0].call("SET", "late", "only in the log")

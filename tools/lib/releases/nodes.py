@@ -260,6 +260,12 @@ def form_cluster(
         node.start(binaries, {**(settings or {}), "join": nodes[0].peer_address})
     wait_until_healthy(nodes)
 
+    # Members become voters one at a time. Until then, the loss of one may cost the majority.
+    def all_vote(node: Node) -> bool:
+        return len(node.get("/v1/status")["consensus"]["voters"]) == len(nodes)
+
+    wait_for("all members to vote", lambda: all(map(all_vote, nodes)))
+
 
 def wait_until_healthy(nodes: list[Node]) -> None:
     """Waits until these nodes are the members, reach each other and know of a leader."""

@@ -64,7 +64,6 @@ def _prepare(binaries: Path, nodes: Nodes) -> Node:
     cluster = [nodes.add(name) for name in "abc"]
     form_cluster(cluster, binaries, {"rebalance": "manual"})
     node = cluster[0]
-    wait_for("three voters", lambda: len(node.get("/v1/status")["consensus"]["voters"]) == 3)
     node.martletctl("keyspace", "set", "cache:", "r=1")
     node.call("SET", "cache:k", "v", "EX", 100_000)
     if "/v1/backup" in node.get("/v1")["paths"]:

@@ -7,7 +7,7 @@ final class Cluster {
     private let network: (any FaultyNetwork)?
     private(set) var nodes: [Server] = []
 
-    /// Starts nodes of these settings and waits until all see all.
+    /// Starts nodes of these settings and waits until all see all, and vote.
     ///
     /// - Parameter network: where they live; nil: on the loopback interface.
     init(
@@ -18,14 +18,8 @@ final class Cluster {
         self.network = network
         for _ in 0..<count { try add() }
         try waitUntilReady()
-    }
-
-    /// A cluster of which `count` members decide by majority: each needs a moment after it has
-    /// joined, and before that the loss of one may be that of the majority.
-    static func voting(_ count: Int, _ settings: [String: String] = [:]) throws -> Cluster {
-        let cluster = try Cluster(nodes: count, settings)
-        try cluster.waitForVoters(count)
-        return cluster
+        // Members become voters one at a time. Until then, the loss of one may cost the majority.
+        if count > 1 { try waitForVoters(count) }
     }
 
     /// Waits until all nodes that run know of so many voters.
