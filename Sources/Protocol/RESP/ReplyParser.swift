@@ -72,6 +72,8 @@ public struct ReplyParser: Sendable {
             scanned = max(0, scanned - position)
             position = 0
         }
+        // It would write to the storage that the empty arrays of all threads share.
+        guard !chunk.isEmpty else { return }
         buffer.append(addingCapacity: chunk.count) { out in
             for index in chunk.indices { out.append(chunk[index]) }
         }
