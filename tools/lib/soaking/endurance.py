@@ -23,7 +23,8 @@ from releases.nodes import Failure, Node, Nodes, form_cluster, wait_for, wait_un
 
 from soaking.applications import Clients, Sidekiq
 
-SETTINGS = {"memory": "64mb", "shards": 2, "request-timeout-ms": 2000}
+TIMEOUT_SECONDS = 2
+SETTINGS = {"memory": "64mb", "shards": 2, "request-timeout-ms": 1000 * TIMEOUT_SECONDS}
 EVENT_SECONDS = 30
 GROWTH_MAX = 1.2
 RESOURCES = ["memory in MiB", "disk in MiB", "descriptors"]
@@ -64,6 +65,12 @@ class Soak:
         node.start(self.binaries, SETTINGS)
         wait_until_healthy(self.nodes)
 
+    def crash(self, sidekiq: Sidekiq) -> None:
+        with sidekiq.crash():
+            self.restart(is_crash=True)
+            # The error comes when the request has timed out.
+            time.sleep(TIMEOUT_SECONDS)
+
     def join(self) -> None:
         self.say("adding a node")
         first, node = self.nodes[0], self.group.add("node6")
@@ -76,9 +83,9 @@ class Soak:
         self.say("making a backup")
         self.nodes[0].martletctl("backup", self.group.folder / "backups")
 
-    def disturb(self, seconds: float, clients: list[Future[None]]) -> None:
+    def disturb(self, seconds: float, clients: list[Future[None]], sidekiq: Sidekiq) -> None:
         cycle: list[Callable[[], None]] = [
-            partial(self.restart, False), self.back_up, partial(self.restart, True)]
+            partial(self.restart, False), self.back_up, partial(self.crash, sidekiq)]
         events = itertools.chain(cycle, [self.join], itertools.cycle(cycle))
         pause = due = min(EVENT_SECONDS, seconds / 15)
         while (elapsed := time.monotonic() - self.began) < seconds:
@@ -92,7 +99,8 @@ class Soak:
                 due = time.monotonic() - self.began + pause
             time.sleep(2)
 
-    def check_growth(self) -> None:
+    def report_peaks(self) -> list[str]:
+        """Returns what is still growing."""
         names = [f"{what}, {where}" for where in ("node1", "all nodes") for what in RESOURCES]
         growing = []
         for column, name in enumerate(names):
@@ -100,8 +108,7 @@ class Soak:
             self.say(f"peak {name}: " + ", ".join(f"{peak:.0f}" for peak in peaks))
             if peaks[2] > GROWTH_MAX * peaks[1]:
                 growing.append(name)
-        if growing:
-            raise Failure(f"still growing: {'; '.join(growing)}")
+        return growing
 
     def run(self, seconds: float) -> None:
         clients = Clients(self.nodes)
@@ -112,15 +119,17 @@ class Soak:
             running = [pool.submit(clients.repeat, clients.use_cache, 0.01) for _ in range(2)] + [
                 pool.submit(clients.repeat, partial(clients.transfer, prefix, teller), 0.1)
                 for prefix in bank.PREFIXES for teller in ("a", "b")]
-            self.disturb(seconds, running)
+            self.disturb(seconds, running, sidekiq)
             clients.stop.set()
             for client in running:
                 client.result()
             self.say(", ".join(f"{n:,} {what}" for what, n in sorted(clients.counts.items())))
+            growing = self.report_peaks()
             for node in self.nodes:
                 bank.check(node, clients.bank.acknowledged)
             self.say(sidekiq.finish())
-            self.check_growth()
+            if growing:
+                raise Failure(f"still growing: {'; '.join(growing)}")
 
 
 def main() -> int:
