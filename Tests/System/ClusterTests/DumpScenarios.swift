@@ -20,14 +20,16 @@ extension ClusterScenarios.DumpScenarios {
     }
 
     @Test func `keys go to another cluster, though export and import are cut short`() throws {
-        let (source, target) = (try Server.alone(), try Server.alone(["partitions": "128"]))
-        _ = try source.connect().pipeline(
+        let source = try Server.alone(["overload-delay-ms": "0"])
+        let target = try Server.alone(["partitions": "128"])
+        let replies = try source.connect().pipeline(
             (0..<3000).map { ["SET", "key:\($0)", "\($0)"] }
                 + ["a", "b", "c"].map { ["DPUT", "cart", "", $0] }
                 + [
                     ["EXPIRE", "cart", "9000"], ["INCRBY", "count", "7"],
                     ["SET", "\0", "", "EX", "900"],
                 ])
+        #expect(replies.allSatisfy { !$0.isError })
         try target.call("SET", "cart", "former")
         let file = URL(filePath: source.folder.path("dump"))
         #expect(try dump(source, "export", file.path).output.contains("3003 keys"))
