@@ -59,7 +59,12 @@ extension ClusterScenarios.ReplicationScenarios {
         }
         try cluster[1].start()
         try wait(for: "writes to go on") { try cluster[0].call("SET", "key", "3") == .ok }
-        #expect(try cluster[1].call("GET", "key") == .bulk("3"))
+        var read = Reply.null
+        try wait(for: "the links in the other direction") {
+            read = try cluster[1].call("GET", "key")
+            return !read.isError
+        }
+        #expect(read == .bulk("3"))
     }
 
     @Test func `a node that stands still does not stop the others`() throws {
