@@ -7,17 +7,19 @@ internal import MartletPlatform
 internal import MartletRecords
 internal import MartletStorage
 
-/// The census taker: counts the keys of one partition after the other, round and round.
+/// Counts the keys of each partition in turn, in a snapshot. The shard adds the changes since.
 ///
-/// The first round, which DBSIZE waits for, takes about half of one worker; later ones at most a
-/// twentieth, since all they correct is what two writes at once have blurred. Pauses are longer
-/// while clients are slower than usual.
+/// `DBSIZE` is an estimate until the first round ends, which takes about half of one worker. Later
+/// rounds take at most a twentieth. Pauses are longer while clients are slower than usual.
 extension Housekeeping {
     private static let firstRoundPauseFactor: UInt64 = 1
     private static let laterRoundsPauseFactor: UInt64 = 19
     /// Between partitions, whatever their size: 256 partitions take five minutes then.
     private static let laterRoundsPauseMsMin: UInt64 = 1000
-    /// A partition that is written to meanwhile is counted again, at most so often.
+    /// The first round counts a partition within these limits at normal priority and without a
+    /// pause. On a busy machine, waiting for a background thread takes far longer than the count.
+    private static let small = ScanLimits(entriesMax: 1024, bytesMax: 1 << 20)
+    /// Attempts to find a moment at which the shard has no unwritten batch.
     private static let triesMax = 5
     /// Before the next try. A batch is written in less, unless the disk lags behind.
     private static let retryPauseMs: UInt64 = 5
@@ -55,15 +57,35 @@ extension Housekeeping {
         // A scan would miss what is on its way to the disk, and counts as a change already.
         guard !host.isStoring else { return tryAgain(step, host) }
         host.noteCounted(step.partition, nil)
-        let isAccepted = services.backgroundWorkers.submit { [self] in
+        let snapshot = RocksDBSnapshot(of: services.database)
+        guard step.isFirstRound else { return countInBackground(step, snapshot) }
+        submit(step, to: services.workers) { [self] in
+            guard let counts = count(step.positions, in: snapshot, limits: Self.small) else {
+                return countInBackground(step, snapshot)
+            }
+            services.run(at: step.positions.lowerBound) { [self] in finish(step, counts, ms: 0, $0)
+            }
+        }
+    }
+
+    private func countInBackground(_ step: CensusStep, _ snapshot: RocksDBSnapshot) {
+        submit(step, to: services.backgroundWorkers) { [self] in
             let startedNs = SystemClock.monotonicNs()
-            let counts = count(step.positions)
+            let counts =
+                count(step.positions, in: snapshot, limits: .unlimited)
+                ?? countReadable(step.positions)
             let ms = (SystemClock.monotonicNs() - startedNs) / 1_000_000
             services.run(at: step.positions.lowerBound) { [self] in
                 finish(step, counts, ms: ms, $0)
             }
         }
-        if !isAccepted { tryAgain(step, host) }
+    }
+
+    private func submit(
+        _ step: CensusStep, to pool: WorkerPool, _ work: @escaping @Sendable () -> Void
+    ) {
+        if pool.submit(work) { return }
+        services.run(at: step.positions.lowerBound) { [self] in tryAgain(step, $0) }
     }
 
     /// Partitions were split, which other shards may hear of a moment later.
@@ -88,7 +110,24 @@ extension Housekeeping {
         Timestamp(rawValue: services.reachability.current.topology.flushStamp)
     }
 
-    private func count(_ positions: ClosedRange<Position>) -> KeyCensus? {
+    /// Nil if the records exceed the limits or some are unreadable.
+    private func count(
+        _ positions: ClosedRange<Position>, in snapshot: RocksDBSnapshot, limits: ScanLimits
+    ) -> KeyCensus? {
+        var found = KeyCensus(flushed: flushed, nowMs: services.clock.nowMs())
+        let end = try? snapshot.scan(
+            .objects, from: RecordKey.first(at: positions.lowerBound),
+            to: RecordKey.end(of: positions.upperBound), limits: limits
+        ) { key, value in
+            found.add(key, value)
+            return true
+        }
+        guard case .finished? = end else { return nil }
+        return found
+    }
+
+    /// Skips corrupt blocks. It reads no snapshot, so concurrent writes may count twice.
+    private func countReadable(_ positions: ClosedRange<Position>) -> KeyCensus? {
         var found = KeyCensus(flushed: flushed, nowMs: services.clock.nowMs())
         var hasGap = false
         do throws(StorageError) {
@@ -100,9 +139,7 @@ extension Housekeeping {
                     services.noteDamage("the key count skipped corrupt data", error)
                 }
             ) { key, value in
-                var record: [UInt8] = []
-                record.append(contentsOf: value)
-                found.add(record, in: RecordKey.database(ofHead: key))
+                found.add(key, value)
                 return true
             }
         } catch {
@@ -117,10 +154,6 @@ extension Housekeeping {
         _ step: CensusStep, _ counts: KeyCensus?, ms: UInt64, _ host: any UpkeepHost
     ) {
         guard step.partitioning == host.topology.partitioning else { return beginAnew(host) }
-        // The last try counts all the same: a little blurred is better than not at all.
-        if host.vnodes.hasChangedDuringCount(step.partition), step.tries + 1 < Self.triesMax {
-            return tryAgain(step, host)
-        }
         if let counts { host.noteCounted(step.partition, counts) }
         let pauseMs =
             step.isFirstRound
@@ -140,5 +173,13 @@ extension Housekeeping {
         guard pauseMs > 0 else { return count(nextStep) }
         host.loop.after(ms: host.lengthened(pauseMs: pauseMs)) { [self, nextStep] in count(nextStep)
         }
+    }
+}
+
+extension KeyCensus {
+    fileprivate mutating func add(_ key: Span<UInt8>, _ value: Span<UInt8>) {
+        var record: [UInt8] = []
+        record.append(contentsOf: value)
+        add(record, in: RecordKey.database(ofHead: key))
     }
 }
