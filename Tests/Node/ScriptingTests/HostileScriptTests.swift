@@ -28,11 +28,14 @@ import Testing
     func `an endless script yields, and can be dropped`(body: String) throws {
         let driver = Driver()
         let run = try driver.start(body)
-        for _ in 0..<40 {
+        let slices = try (0..<40).map { _ in
             let start = processorTime
             try #require(run.resume(with: nil) == .yielded)
-            #expect(processorTime - start < .milliseconds(20))
+            return processorTime - start
         }
+        // A stall of a virtual machine is charged to the thread that was running.
+        #expect(slices.filter { $0 >= .milliseconds(20) }.count <= 2, "\(slices)")
+        #expect(slices.reduce(.zero, +) < .seconds(1))
         #expect(try driver.text("return {pcall(error, tostring(0.5))}") == "nil 0.5")
     }
 
