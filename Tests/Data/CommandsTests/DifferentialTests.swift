@@ -46,7 +46,7 @@ struct DifferentialTests {
         var generator = CommandGenerator(
             family: family, random: SeededRandom(seed: seed), nowMs: start)
         let commands = (0..<Self.commandsPerRound).map { _ in generator.next() }.filter {
-            !Self.hasInvalidBitRange($0)
+            !Self.hasInvalidBitRange($0) && !Self.saturatesLeastInteger($0)
         }
         _ = try redis.answer([Array("FLUSHALL".utf8)])
         let theirs = try redis.answer(commands.flatMap(encodeCommand), replies: commands.count)
@@ -70,6 +70,19 @@ struct DifferentialTests {
     private static func hasInvalidBitRange(_ words: [[UInt8]]) -> Bool {
         var empty = ModelStore(nowMs: 0)
         return ["bitcount", "bitpos"].contains(Keyword(words[0])) && empty.run(words).isError
+    }
+
+    /// Redis 7.0 overflows in its range check, and stores the field's maximum.
+    private static func saturatesLeastInteger(_ words: [[UInt8]]) -> Bool {
+        let texts = words.map { String(decoding: $0, as: UTF8.self).lowercased() }
+        return texts.contains("sat")
+            && zip(texts, texts.dropFirst(3)).contains { $0 == "set" && $1 == "\(Int64.min)" }
+    }
+
+    @Test func `the least integer saturates a signed field at its minimum`() {
+        var store = ModelStore(nowMs: 0)
+        let reply = store.run(line: "BITFIELD k OVERFLOW SAT SET i8 0 \(Int64.min) GET i8 0")
+        #expect(reply == .array([.integer(0), .integer(-128)]))
     }
 
     private static var nowMs: UInt64 { UInt64(Date().timeIntervalSince1970 * 1000) }
