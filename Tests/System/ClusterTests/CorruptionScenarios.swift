@@ -91,7 +91,7 @@ extension ClusterScenarios.CorruptionScenarios {
         try fill(node)
         try node.restart()
         try node.stop()
-        let table = try #require(try tables(of: node, naming: "default").last)
+        let table = try #require(try tables(of: node, family: "default").last)
         try change(table) { data in
             let handle: [UInt8] = [0, 0xFF, 0xFF, 0xFF, 0xFF, 0xFF, 0x7F]
             data.replaceSubrange(data.count - 52..<data.count - 38, with: handle + handle)
@@ -132,7 +132,7 @@ extension ClusterScenarios.CorruptionScenarios {
         try fill(cluster[0])
         try node.restart()
         try node.stop()
-        try change(try #require(try tables(of: node, naming: "meta").last)) { $0[10] ^= 0x10 }
+        try change(try #require(try tables(of: node, family: "meta").last)) { $0[10] ^= 0x10 }
         try node.launch()
         #expect(try node.process?.wait() == .exited(1))
         #expect(node.log.contains("--recover yes"))
@@ -168,7 +168,7 @@ extension ClusterScenarios.CorruptionScenarios {
         try fill(node)
         try node.restart()
         try node.stop()
-        let hints = try #require(try tables(of: node, naming: "hints").last)
+        let hints = try #require(try tables(of: node, family: "hints").last)
         try change(hints) { $0[Int(Double($0.count) * part) + 10] ^= 0x10 }
         try node.start()
         try cluster[2].start()
@@ -216,7 +216,7 @@ extension ClusterScenarios.CorruptionScenarios {
         let node = try Server.alone(Self.settings)
         try fill(node)
         try node.restart()
-        let table = try #require(try tables(of: node, naming: "default").last)
+        let table = try #require(try tables(of: node, family: "default").last)
         #expect(try node.call("FLUSHALL") == .ok)
         return {
             try waitUntilGone(table)
@@ -229,7 +229,7 @@ extension ClusterScenarios.CorruptionScenarios {
         try fill(node)
         try node.restart()
         try node.stop()
-        let trees = try #require(try tables(of: node, naming: "trees").last)
+        let trees = try #require(try tables(of: node, family: "trees").last)
         try change(trees) { $0[10] ^= 0x10 }
         // Each start writes one more file, and four are compacted.
         for _ in 0..<3 { try node.restart() }
@@ -248,7 +248,7 @@ extension ClusterScenarios.CorruptionScenarios {
         try node.restart()
         try cluster.waitUntilReady()
         try node.stop()
-        let table = try #require(try tables(of: node, naming: "default").last)
+        let table = try #require(try tables(of: node, family: "default").last)
         let sector = try BadSector(in: table, of: node)
         try node.start()
         defer { withExtendedLifetime(sector) {} }

@@ -53,6 +53,12 @@ extension CorruptsFiles {
             .sorted { $0.0.count < $1.0.count }.map(\.1)
     }
 
+    /// Matches the property `column.family.name`. The bare name can also be in a small file's
+    /// records: `default` is a zone too.
+    func tables(of node: Server, family: String) throws -> [URL] {
+        try tables(of: node, naming: "name" + family)
+    }
+
     func change(_ file: URL, _ change: (inout Data) -> Void) throws {
         var data = try Data(contentsOf: file)
         change(&data)

@@ -18,7 +18,7 @@ extension ClusterScenarios.SoleCopyScenarios {
         }
         try node.stop()
         let newer = try #require(
-            try tables(of: node, naming: "default").max { $0.path < $1.path })
+            try tables(of: node, family: "default").max { $0.path < $1.path })
         try change(newer) { $0[10] ^= 0x10 }
         try node.start()
         try #require(try intactKeys(at: node).count < 1000)
