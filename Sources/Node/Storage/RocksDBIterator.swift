@@ -25,14 +25,13 @@ internal import MartletRecords
     /// - Parameter inMemoryOnly: leaves out what is in tables.
     init(
         _ handles: RocksDBHandles, _ family: Family, from start: [UInt8], to end: [UInt8]?,
-        inMemoryOnly: Bool = false, snapshot: RocksDBSnapshot? = nil
+        inMemoryOnly: Bool = false
     ) {
         RocksDBHandles.stopCounting()
         let options: OpaquePointer = unsafe rocksdb_readoptions_create()
         // Checksums are verified by default; set here because scans must detect corruption.
         unsafe rocksdb_readoptions_set_verify_checksums(options, 1)
         if inMemoryOnly { unsafe rocksdb_readoptions_set_read_tier(options, Self.memtableTier) }
-        if let snapshot { unsafe rocksdb_readoptions_set_snapshot(options, snapshot.pointer) }
         // A scan reads everything once and would evict what requests need. Point reads rely on
         // this too: see `martlet_point_read_end`.
         unsafe rocksdb_readoptions_set_fill_cache(options, 0)

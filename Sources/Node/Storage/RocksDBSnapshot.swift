@@ -7,7 +7,7 @@ public final class RocksDBSnapshot: @unchecked Sendable {
     // Unchecked: the pointer never changes, and RocksDB allows any thread to use a snapshot.
     private let storage: RocksDBStorage
     /// Nil if the database was closed, which its users may outlive.
-    let pointer: OpaquePointer?
+    private let pointer: OpaquePointer?
 
     public init(of storage: RocksDBStorage) {
         self.storage = storage
@@ -18,14 +18,6 @@ public final class RocksDBSnapshot: @unchecked Sendable {
 
     deinit {
         storage.whileOpen { unsafe rocksdb_release_snapshot(storage.handles.database, pointer) }
-    }
-
-    /// See `StorageEngine.scan`.
-    public func scan(
-        _ family: Family, from start: [UInt8], to end: [UInt8]?, limits: ScanLimits,
-        visit: (_ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool
-    ) throws(StorageError) -> ScanEnd {
-        try storage.scan(family, from: start, to: end, limits: limits, in: self, visit: visit)
     }
 
     /// See `StorageEngine.read`.

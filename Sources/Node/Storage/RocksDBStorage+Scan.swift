@@ -5,17 +5,10 @@ extension RocksDBStorage {
         _ family: Family, from start: [UInt8], to end: [UInt8]?, limits: ScanLimits,
         visit: (_ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool
     ) throws(StorageError) -> ScanEnd {
-        try scan(family, from: start, to: end, limits: limits, in: nil, visit: visit)
-    }
-
-    func scan(
-        _ family: Family, from start: [UInt8], to end: [UInt8]?, limits: ScanLimits,
-        in snapshot: RocksDBSnapshot?, visit: (_ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool
-    ) throws(StorageError) -> ScanEnd {
         checkOpen()
         // RocksDB wants bounds in order.
         if let end, !start.lexicographicallyPrecedes(end) { return .finished }
-        var iterator = RocksDBIterator(handles, family, from: start, to: end, snapshot: snapshot)
+        var iterator = RocksDBIterator(handles, family, from: start, to: end)
         var entries = 0
         var bytes = 0
         var goesOn = true

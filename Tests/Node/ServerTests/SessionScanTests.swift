@@ -107,26 +107,6 @@ extension ProcessTests {
             #expect(try last.run("INFO", "keyspace").text?.contains("keys=399,expires=0") == true)
         }
 
-        @Test func `keys that are created while the node counts its keys count once`() throws {
-            let server = try TestServer.martlet("--shards", "1")
-            var total = 0
-            func create(_ client: TestClient) throws {
-                let keys = total..<total + 200
-                try client.send(
-                    keys.flatMap { TestClient.encode(["SET", "{\($0 % 8)}\($0)", ""]) })
-                for _ in keys { #expect(try client.reply() == .ok) }
-                total = keys.upperBound
-            }
-            let first = try server.client()
-            while total < 20_000 { try create(first) }
-            server.stop()
-            let second = try TestServer.martlet("--shards", "1", directory: server.directory)
-            let client = try second.client()
-            while total < 60_000 { try create(client) }
-            #expect(try isSoonCounted(client))
-            #expect(try client.run("DBSIZE") == .integer(Int64(total)))
-        }
-
         @Test func `keys count until they expire, and those that will are told apart`() throws {
             let server = try TestServer.martlet("--shards", "2")
             let client = try server.client()

@@ -32,6 +32,11 @@ struct VnodeKeys: Sendable {
 
     var change: Int { tallies.reduce(0) { $0 + $1.change } }
 
+    /// Also true if no count is running.
+    var hasChangedDuringCount: Bool {
+        !isRecounting || tallies.contains { $0.recount?.change != $0.change }
+    }
+
     func mayHaveKeys(in database: Database) -> Bool { !isCounted || databases.contains(database) }
 
     private mutating func extend(to count: Int, nowMs: UInt64) {

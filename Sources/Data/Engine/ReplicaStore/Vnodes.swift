@@ -94,6 +94,11 @@ public struct Vnodes: Sendable {
         keys(of: partition).isCounted && !keys(of: partition).isGuessed
     }
 
+    /// Whether the count has changed during a scan, which may or may not have seen that.
+    public func hasChangedDuringCount(_ partition: PartitionID) -> Bool {
+        keys(of: partition).hasChangedDuringCount
+    }
+
     /// The keys of these partitions. `KeyCount` extrapolates to those not yet counted.
     public func count(_ partitions: [PartitionID], nowMs: UInt64) -> KeyCount {
         var count = KeyCount(partitionsHeld: partitions.count)

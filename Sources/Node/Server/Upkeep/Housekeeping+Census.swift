@@ -7,10 +7,11 @@ internal import MartletPlatform
 internal import MartletRecords
 internal import MartletStorage
 
-/// Counts the keys of each partition in turn, in a snapshot. The shard adds the changes since.
+/// The census taker: counts the keys of one partition after the other, round and round.
 ///
-/// `DBSIZE` is an estimate until the first round ends, which takes about half of one worker. Later
-/// rounds take at most a twentieth. Pauses are longer while clients are slower than usual.
+/// The first round, which DBSIZE waits for, takes about half of one worker; later ones at most a
+/// twentieth, since all they correct is what two writes at once have blurred. Pauses are longer
+/// while clients are slower than usual.
 extension Housekeeping {
     private static let firstRoundPauseFactor: UInt64 = 1
     private static let laterRoundsPauseFactor: UInt64 = 19
@@ -19,7 +20,8 @@ extension Housekeeping {
     /// The first round counts a partition within these limits at normal priority and without a
     /// pause. On a busy machine, waiting for a background thread takes far longer than the count.
     private static let small = ScanLimits(entriesMax: 1024, bytesMax: 1 << 20)
-    /// Attempts to find a moment at which the shard has no unwritten batch.
+    /// A partition that is written to meanwhile is counted again, at most so often. A snapshot
+    /// would avoid that, but releasing one makes RocksDB rewrite its bottommost files.
     private static let triesMax = 5
     /// Before the next try. A batch is written in less, unless the disk lags behind.
     private static let retryPauseMs: UInt64 = 5
@@ -57,23 +59,19 @@ extension Housekeeping {
         // A scan would miss what is on its way to the disk, and counts as a change already.
         guard !host.isStoring else { return tryAgain(step, host) }
         host.noteCounted(step.partition, nil)
-        let snapshot = RocksDBSnapshot(of: services.database)
-        guard step.isFirstRound else { return countInBackground(step, snapshot) }
+        guard step.isFirstRound else { return countInBackground(step) }
         submit(step, to: services.workers) { [self] in
-            guard let counts = count(step.positions, in: snapshot, limits: Self.small) else {
-                return countInBackground(step, snapshot)
-            }
-            services.run(at: step.positions.lowerBound) { [self] in finish(step, counts, ms: 0, $0)
+            guard let counts = countIfSmall(step.positions) else { return countInBackground(step) }
+            services.run(at: step.positions.lowerBound) { [self] in
+                finish(step, counts, ms: 0, $0)
             }
         }
     }
 
-    private func countInBackground(_ step: CensusStep, _ snapshot: RocksDBSnapshot) {
+    private func countInBackground(_ step: CensusStep) {
         submit(step, to: services.backgroundWorkers) { [self] in
             let startedNs = SystemClock.monotonicNs()
-            let counts =
-                count(step.positions, in: snapshot, limits: .unlimited)
-                ?? countReadable(step.positions)
+            let counts = count(step.positions)
             let ms = (SystemClock.monotonicNs() - startedNs) / 1_000_000
             services.run(at: step.positions.lowerBound) { [self] in
                 finish(step, counts, ms: ms, $0)
@@ -110,14 +108,12 @@ extension Housekeeping {
         Timestamp(rawValue: services.reachability.current.topology.flushStamp)
     }
 
-    /// Nil if the records exceed the limits or some are unreadable.
-    private func count(
-        _ positions: ClosedRange<Position>, in snapshot: RocksDBSnapshot, limits: ScanLimits
-    ) -> KeyCensus? {
+    /// Nil if the records exceed `small`, or some are unreadable.
+    private func countIfSmall(_ positions: ClosedRange<Position>) -> KeyCensus? {
         var found = KeyCensus(flushed: flushed, nowMs: services.clock.nowMs())
-        let end = try? snapshot.scan(
+        let end = try? services.storage.scan(
             .objects, from: RecordKey.first(at: positions.lowerBound),
-            to: RecordKey.end(of: positions.upperBound), limits: limits
+            to: RecordKey.end(of: positions.upperBound), limits: Self.small
         ) { key, value in
             found.add(key, value)
             return true
@@ -126,8 +122,7 @@ extension Housekeeping {
         return found
     }
 
-    /// Skips corrupt blocks. It reads no snapshot, so concurrent writes may count twice.
-    private func countReadable(_ positions: ClosedRange<Position>) -> KeyCensus? {
+    private func count(_ positions: ClosedRange<Position>) -> KeyCensus? {
         var found = KeyCensus(flushed: flushed, nowMs: services.clock.nowMs())
         var hasGap = false
         do throws(StorageError) {
@@ -154,6 +149,10 @@ extension Housekeeping {
         _ step: CensusStep, _ counts: KeyCensus?, ms: UInt64, _ host: any UpkeepHost
     ) {
         guard step.partitioning == host.topology.partitioning else { return beginAnew(host) }
+        // The last try counts all the same: a little blurred is better than not at all.
+        if host.vnodes.hasChangedDuringCount(step.partition), step.tries + 1 < Self.triesMax {
+            return tryAgain(step, host)
+        }
         if let counts { host.noteCounted(step.partition, counts) }
         let pauseMs =
             step.isFirstRound

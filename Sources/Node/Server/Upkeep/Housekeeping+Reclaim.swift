@@ -60,7 +60,7 @@ extension Housekeeping {
 
     /// On a worker, about once a second: see `SpaceReclaimer`.
     func removeGarbage() {
-        let storage = services.database
+        guard let storage = services.storage as? RocksDBStorage else { return }
         do throws(StorageError) {
             let count = try reclaimer.withLock { reclaimer throws(StorageError) in
                 try reclaimer.step(

@@ -30,7 +30,6 @@ protocol UpkeepServices: AnyObject, Sendable {
     var log: Log { get }
     var nodeID: UniqueID { get }
     var storage: any StorageEngine { get }
-    var database: RocksDBStorage { get }
     var clock: SharedClock { get }
     var reachability: Reachability { get }
     /// Whether no partition is withheld as unverified.
