@@ -15,8 +15,8 @@ import Testing
 @Suite struct LogFailoverTests {
     private let key = ObjectKey(Array("k".utf8))
 
-    private func makeCluster(nodes: Int) throws -> Cluster {
-        var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
+    private func makeCluster(nodes: Int, seed: UInt64 = 1) throws -> Cluster {
+        var options = ClusterOptions(seed: seed, hasDetectors: true, comparesTrees: true)
         (options.nodes, options.featureLevel, options.confirmsEpoch) = (nodes, .highest, true)
         (options.purgeRestMs, options.control.settleNs) = (300, 0)
         options.acknowledgesDurable = false
@@ -99,6 +99,33 @@ import Testing
             cluster.network.withoutLogMessages = []
             let value = try call("GET k", at: absent, cluster)
             #expect((value == .bulk("2")) == (bug == .none))
+        }
+    }
+
+    /// Only the first leader has the write. The second loses power right after a read, and the
+    /// seed decides whether its disk or its follower's was faster.
+    @Test(arguments: [InjectedBug?.none, .servesBeforeEmptyEntry])
+    func `a write that a new leader's read has missed never appears`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let appears = try (1...12).contains { (seed: UInt64) in
+                let cluster = try makeCluster(nodes: 3, seed: seed)
+                let replicas = cluster.replicas(of: key)
+                let (first, second) = (replicas[0], replicas[1])
+                try call("SET k 1", at: first, cluster)
+                cluster.wait(ms: 2000)
+                cluster.network.withoutLogMessages = [first]
+                cluster.submit("SET k 2", at: first)
+                cluster.wait(ms: 100)
+                cluster.crash(first, losesPower: false)
+                cluster.network.withoutLogMessages = []
+                cluster.weather.syncMs = 200
+                #expect(try call("GET k", at: second, cluster) == .bulk("1"))
+                cluster.weather.syncMs = 0
+                for node in replicas[1...] { cluster.crash(node, losesPower: true) }
+                for node in [first, second] { cluster.start(node) }
+                return try call("GET k", at: first, cluster) == .bulk("2")
+            }
+            #expect(appears == (bug != .none))
         }
     }
 

@@ -98,8 +98,6 @@ enum Mistake: Sendable {
         /// Only cluster-wide jobs and their writers; and jobs that read one replica.
         static let jobs = Needs(rawValue: 1 << 34)
         static let fastJobs = Needs(rawValue: 1 << 35)
-        /// Partitions that move in such a run.
-        static let moves = Needs(rawValue: 1 << 36)
         /// A few seconds without new faults, in which tombstones are purged.
         static let lull = Needs(rawValue: 1 << 37)
         /// Writes that are replicated long before they are synced.
@@ -126,12 +124,12 @@ enum Mistake: Sendable {
     /// The workloads that show the bug soonest; nil for any.
     var features: [Feature]? {
         switch ofShards {
-        case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
+        case .sharesExclusiveLocks, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys,
             .readsWithoutConfirming, .acknowledgesUnsynced:
             [.registers]
         // A late write to a register can pass for one with an unknown outcome.
-        case .appliesUncommitted, .servesBeforeEmptyEntry, .countsRestoredReplica:
+        case .appliesUncommitted, .countsRestoredReplica:
             [.queues, .streams, .bank]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
@@ -155,16 +153,15 @@ enum Mistake: Sendable {
         if case .emphasis(let needs) = self { return needs }
         guard let bug = ofShards else { return [] }
         return switch bug {
-        case .locksOneArbiter: [.races, .moves]
         // A second replica would refuse the read for its intent.
         case .readsPassTransactions: [.races, .spareNodes, .oneReplica]
-        case .sharesExclusiveLocks, .locksBesideOverwrites, .overwritesLockedKeys,
+        case .sharesExclusiveLocks, .overwritesLockedKeys,
             .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters,
             .unlocksBeforeWriting, .releasesWatchedKeys, .wakesNewestWaiter, .leaverKeepsTurn,
             .waitsAtFormerHome, .readsYoungValues, .reordersGroups, .trustsUnreadableArbiter:
             .races
-        case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
+        case .appliesUncommitted, .readsWithoutConfirming, .adoptsOwnLog,
             .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica, .expiresWithoutLogging,
             .forgetsIntents:
             .logs
@@ -249,7 +246,7 @@ enum Mistake: Sendable {
             .commitsWithoutDecision, .retiresActorsEarly:
             [.blackout]
         case .countsRestoredReplica: [.diskPutBack, .isolation, .crash]
-        case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry:
+        case .appliesUncommitted, .readsWithoutConfirming:
             [.oneWayCut, .cut, .isolation, .crash]
         case .expiresWithoutLogging: [.clockJump]
         case .storesRefusedWrites: [.nearlyFull]

@@ -67,9 +67,7 @@ extension Plan {
         options = ClusterOptions(seed: options.seed, hasDetectors: true, comparesTrees: true)
         keepToSessions(&random)
         options.drawRoomy(&random)
-        (hasSecondPart, movesPartitions) = (
-            false, mistake.needs.contains(.moves) || random.oneIn(2)
-        )
+        (hasSecondPart, movesPartitions) = (false, random.oneIn(2))
         wishes = Reshaping.Wish.allCases + [.join, .leave]
         stepMsMax = 2 * options.weather.messageMs + 4
         let pool =

@@ -50,14 +50,14 @@ extension PlantedBug {
         case .trustsOwnClock: [.clocksAgree]
         case .takesCutForForgotten: [.doubtsHaveReasons]
         case .looksWhereWritten: [.everybodyIsSeen, .everythingWorksAgain]
-        case .sharesExclusiveLocks, .locksOneArbiter, .locksBesideOverwrites, .overwritesLockedKeys,
+        case .sharesExclusiveLocks, .overwritesLockedKeys,
             .unlocksBeforeWriting, .releasesWatchedKeys:
             [.strictlySerializable]
         case .readsYoungValues, .reordersGroups, .readsPassTransactions, .transactionsAlwaysWait,
             .dropsLocksOfLostDrivers, .trustsUnreadableArbiter,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters:
             [.transactionsAtomic, .strictlySerializable, .locksInTime]
-        case .appliesUncommitted, .readsWithoutConfirming, .servesBeforeEmptyEntry, .adoptsOwnLog,
+        case .appliesUncommitted, .readsWithoutConfirming, .adoptsOwnLog,
             .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica,
             .expiresWithoutLogging, .forgetsIntents:
             [.strictlySerializable]

@@ -24,11 +24,12 @@ public struct PlantedBug: Sendable {
         public var finding: Finding
     }
 
-    /// These take a sequence of events that no run draws. `RollbackTests`, `LogFailoverTests` and
-    /// `TrackedExpiryTests` inject them.
+    /// These take a sequence of events that runs seldom or never draw. `RollbackTests`,
+    /// `LogFailoverTests`, `LockRaceTests` and `TrackedExpiryTests` inject them.
     private static let foundByUnitTests: [InjectedBug] = [
         .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
-        .movesWithoutLog, .restartsCounters, .trustsHomeClock,
+        .movesWithoutLog, .restartsCounters, .servesBeforeEmptyEntry, .locksOneArbiter,
+        .locksBesideOverwrites, .trustsHomeClock,
     ]
 
     public static let all = InjectedBug.allCases.filter { !foundByUnitTests.contains($0) }.map {
@@ -274,7 +275,6 @@ public struct PlantedBug: Sendable {
         case .queuesStepsBehindWaiters: ("a commit waits behind a waiter for its lock", 300)
         case .appliesUncommitted: ("an uncommitted entry reaches a store", 3000)
         case .readsWithoutConfirming: ("a deposed leader answers reads", 3000)
-        case .servesBeforeEmptyEntry: ("a tail that reads have denied wins later", 3000)
         case .adoptsOwnLog: ("a new leader drops committed entries", 3000)
         case .trustsOwnStore: ("a new leader misses applied entries", 3000)
         case .acknowledgesUnsynced: ("an entry is lost with the power", 3000)
@@ -282,8 +282,6 @@ public struct PlantedBug: Sendable {
         case .expiresWithoutLogging: ("an expired lock revives", 3000)
         case .forgetsIntents: ("a failover unlocks a prepared key", 3000)
         case .sharesExclusiveLocks: ("two coordinators hold a key's lock at once", 30)
-        case .locksOneArbiter: ("coordinators lock different arbiters during a move", 5000)
-        case .locksBesideOverwrites: ("a lock is granted beside a SET in flight", 3000)
         case .overwritesLockedKeys: ("a SET ignores the locks on its key", 100)
         case .unlocksBeforeWriting: ("a lock's release overtakes its write", 100)
         case .releasesWatchedKeys: ("a write comes between WATCH's check and the commands", 300)
