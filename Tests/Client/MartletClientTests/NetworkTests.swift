@@ -30,6 +30,9 @@ import Testing
         let client = try client(server)
         let error = await failure(client)
         #expect(error?.outcome == .notDone)
+        for _ in 0..<1000 where server.connections == 0 {
+            try await Task.sleep(for: .milliseconds(10))
+        }
         // This may have waited long for its turn, and the client goes on meanwhile.
         let seconds = Int((ContinuousClock.now - start).components.seconds)
         #expect(1...(8 + 2 * seconds) ~= server.connections)

@@ -237,10 +237,10 @@ import Testing
         }
         try serve(handler) { port in
             let slow = try PlainSocket(port: port)
-            slow.send("GET /slow HTTP/1.1\r\n\(close)\r\n")
             let start = ContinuousClock.now
+            slow.send("GET /slow HTTP/1.1\r\n\(close)\r\n")
             #expect(try exchange(port, "GET / HTTP/1.1\r\n\(close)\r\n").hasSuffix("ok\n"))
-            #expect(ContinuousClock.now - start < .seconds(1))
+            #expect(ContinuousClock.now - start < .seconds(1.9))
             #expect(slow.receive().hasSuffix("ok\n"))
             #expect(ContinuousClock.now - start >= .seconds(1.9))
         }

@@ -115,7 +115,7 @@ import Testing
         let server = try FakeServer { name, arguments in
             turn.add(1, ordering: .relaxed).newValue == 10 ? .nothing : keys.answer(name, arguments)
         }
-        let report = try run([server], "--operations", "50", "--timeout", "0.2", "ping")
+        let report = try run([server], "--operations", "50", "--timeout", "2", "ping")
         #expect(report.measurements.errors.map(\.code) == ["TIMEOUT"])
         #expect(report.measurements.succeeded == 49)
     }
@@ -141,9 +141,9 @@ import Testing
             return keys.answer(name, arguments)
         }
         let report = try run(
-            [server], "--rate", "200", "--arrivals", "even", "--duration", "1", "ping")
+            [server], "--rate", "200", "--arrivals", "even", "--operations", "200", "ping")
         let latencies = report.measurements.allLatencies
-        #expect((195...200).contains(latencies.count))
+        #expect(latencies.count == 200)
         // A closed loop would have seen four slow operations: no more than it has connections.
         #expect(latencies.percentile(85) > 50_000_000)
     }

@@ -37,6 +37,7 @@ public struct PlainSocket: ~Copyable {
                     descriptor, buffer.baseAddress?.advanced(by: sent), bytes.count - sent,
                     Int32(MSG_NOSIGNAL))
             }
+            if count < 0, errno == EINTR { continue }
             // The server may close before it has read everything.
             guard count > 0 else { return }
             sent += count
@@ -51,6 +52,7 @@ public struct PlainSocket: ~Copyable {
             let count = unsafe chunk.withUnsafeMutableBytes { buffer in
                 unsafe recv(descriptor, buffer.baseAddress, buffer.count, 0)
             }
+            if count < 0, errno == EINTR { continue }
             guard count > 0 else { return String(decoding: all, as: UTF8.self) }
             all += chunk[..<count]
         }

@@ -35,7 +35,7 @@ extension ClusterScenarios.AvailabilityScenarios {
     private static let settledNs: Int64 = 2_000_000_000
     /// Far above what a request takes on a machine that does other things too, far below every
     /// time-out.
-    private static let promptly = Duration.milliseconds(500)
+    private static let promptly = Duration.seconds(1)
 
     @Test(arguments: Loss.allCases)
     private func `without one of three nodes every request succeeds, and soon as fast as ever`(

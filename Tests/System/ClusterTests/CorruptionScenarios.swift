@@ -114,7 +114,11 @@ extension ClusterScenarios.CorruptionScenarios {
         try node.stop()
         let sizes = try files(of: node, suffix).map { (try Data(contentsOf: $0).count, $0) }
         let file = try #require(sizes.max { $0.0 < $1.0 }).1
-        let sector = try BadSector(in: file, of: node)
+        // The middle of a log can be a batch without keys.
+        let data = try Data(contentsOf: file)
+        let values = (500..<510).compactMap { data.range(of: Data(Self.value($0).utf8)) }
+        let offset = suffix == ".log" ? try #require(values.first).lowerBound : nil
+        let sector = try BadSector(in: file, at: offset, of: node)
         defer { withExtendedLifetime(sector) {} }
         node.settings["recover"] = "yes"
         try node.start()

@@ -104,7 +104,7 @@ extension ClusterScenarios.DiskFullScenarios {
     @Test func `one node with a full disk does not stop the others`() throws {
         let cluster = try Cluster(nodes: 2)
         var disk: SmallDisk?
-        let full = try cluster.add(["request-timeout-ms": "300"]) {
+        let full = try cluster.add {
             disk = try SmallDisk(of: $0, mebibytes: Self.mebibytes)
         }
         try cluster.waitUntilReady()

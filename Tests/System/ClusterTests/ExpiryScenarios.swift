@@ -8,12 +8,12 @@ extension ClusterScenarios {
 extension ClusterScenarios.ExpiryScenarios {
     @Test func `a deadline set on one node is everybody's`() throws {
         let cluster = try Cluster(nodes: 3)
-        #expect(try cluster[0].call("SET", "key", "1", "PX", "700") == .ok)
+        #expect(try cluster[0].call("SET", "key", "1", "PX", "3000") == .ok)
         #expect(try cluster[1].call("SET", "stays", "1", "EX", "100") == .ok)
         for node in cluster.nodes {
             #expect(try node.call("GET", "key") == .bulk("1"))
             let left = try node.call("PTTL", "key").integer ?? -9
-            #expect((1...700).contains(left))
+            #expect((1...3000).contains(left))
         }
         for node in cluster.nodes {
             try wait(for: "the key to expire at \(node.name)") {

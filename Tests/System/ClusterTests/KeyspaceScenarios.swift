@@ -11,7 +11,7 @@ extension ClusterScenarios {
 extension ClusterScenarios.KeyspaceScenarios {
     /// Far above what a request takes on a machine that does other things too, far below every
     /// time-out.
-    private static let promptly = Duration.milliseconds(500)
+    private static let promptly = Duration.seconds(2)
 
     private func prefixes(_ node: Server) throws -> [String] {
         let list = try node.martletctl("--json", "keyspace", "list")

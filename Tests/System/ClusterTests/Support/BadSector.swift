@@ -44,8 +44,9 @@ final class BadSector {
 
     private let folder: TemporaryFolder
 
-    /// In the middle of the file, from the node's next start on.
-    init(in file: URL, of node: Server) throws {
+    /// At `offset` or in the middle of the file, from the node's next start on.
+    init(in file: URL, at offset: Int? = nil, of node: Server) throws {
+        let offset = try offset ?? Data(contentsOf: file).count / 2
         folder = try TemporaryFolder()
         let (code, library) = (folder.path("sector.c"), folder.path("sector.so"))
         try Self.source.write(toFile: code, atomically: false, encoding: .utf8)
@@ -53,7 +54,7 @@ final class BadSector {
         guard run.isSuccess else { throw Failure("cc: \(run.errors)") }
         node.place.launcher = [
             "/usr/bin/env", "LD_PRELOAD=\(library)", "BAD_FILE=\(file.lastPathComponent)",
-            "BAD_OFFSET=\(try Data(contentsOf: file).count / 1024 * 512)",
+            "BAD_OFFSET=\(offset / 512 * 512)",
         ]
     }
 }

@@ -39,7 +39,9 @@ final class RedisConnection {
     func receive() throws -> Reply {
         while true {
             switch parser.next() {
-            case .reply(let reply): return reply
+            case .reply(let reply):
+                if case .error(let text) = reply { Scenario.noteErrorReply(text) }
+                return reply
             case .failed(let reason): throw Failure("the server's reply is broken: \(reason)")
             case .needMore: parser.append(try socket.receive())
             }

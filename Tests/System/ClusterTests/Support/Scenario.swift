@@ -16,6 +16,7 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
     private struct Belongings {
         var processes: [ChildProcess] = []
         var logs: [Log] = []
+        var errorReplies: [String] = []
         var hasIssue = false
     }
 
@@ -29,6 +30,7 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
 
     /// What one scenario's log may take of the test's output: its end tells most.
     private static let logSizeMax = 8 << 10
+    private static let errorRepliesMax = 8
 
     var isRecursive: Bool { true }
 
@@ -47,6 +49,13 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
 
     static func noteIssue() { belongings.withLock { $0.hasIssue = true } }
 
+    /// A failed `#expect` with `try` does not print its operands, so the last errors are kept.
+    static func noteErrorReply(_ text: String) {
+        belongings.withLock {
+            $0.errorReplies = $0.errorReplies.suffix(errorRepliesMax - 1) + [text]
+        }
+    }
+
     static func own(_ process: ChildProcess) {
         belongings.withLock { $0.processes.append(process) }
     }
@@ -62,6 +71,7 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
         }
         for process in ended.processes { process.end() }
         guard hasFailed || ended.hasIssue else { return }
+        for text in ended.errorReplies { print("Recent error reply: \(text)") }
         for log in ended.logs {
             print("--- \(log.name), \(log.file)\n\(log.folder.text(log.file).suffix(logSizeMax))")
         }

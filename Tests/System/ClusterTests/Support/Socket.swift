@@ -46,6 +46,7 @@ struct Socket: ~Copyable {
                     descriptor, buffer.baseAddress?.advanced(by: sent), bytes.count - sent,
                     Int32(MSG_NOSIGNAL))
             }
+            if count < 0, errno == EINTR { continue }
             guard count > 0 else { throw Self.problem() }
             sent += count
         }
@@ -55,7 +56,11 @@ struct Socket: ~Copyable {
     func receive() throws -> [UInt8] {
         let count = unsafe withUnsafeTemporaryAllocation(byteCount: 1 << 16, alignment: 1) {
             buffer -> Result<[UInt8], Problem> in
-            let count = unsafe recv(descriptor, buffer.baseAddress, buffer.count, 0)
+            var count: Int
+            // The kernel does not restart an interrupted call on a socket with a timeout.
+            repeat {
+                count = unsafe recv(descriptor, buffer.baseAddress, buffer.count, 0)
+            } while count < 0 && errno == EINTR
             if count == 0 { return .failure(.closed) }
             if count < 0 { return .failure(Self.problem()) }
             return unsafe .success(Array(buffer[..<count]))
