@@ -8,6 +8,10 @@ import Testing
         #expect(try SimulationResult(acrossRegions: seed).findings == [])
     }
 
+    @Test func `a region's removal is aborted after one member has left`() throws {
+        #expect(try SimulationResult(running: 8_000_759).findings == [])
+    }
+
     /// Seed 230 postpones a write whose copies differ. Seed 239 verifies a hot partition.
     @Test(arguments: [230, 239] as [UInt64])
     func `postponed writes and comparisons between regions end`(seed: UInt64) throws {

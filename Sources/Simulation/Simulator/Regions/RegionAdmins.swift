@@ -82,6 +82,12 @@ final class RegionAdmins {
         if !isMember {
             scene.losses.isRegionLost = false
             for node in cluster.members(in: layout.last) { retire(node) }
+        } else if topology.regions[name]?.state != .leaving {
+            // Some members may have left before the region's removal was aborted.
+            for node in cluster.members(in: layout.last)
+            where node.index <= cluster.options.nodes && topology.member(node.number) == nil {
+                retire(node)
+            }
         }
         if plan.fate == .added ? topology.regions[name]?.state == .serving : !isMember {
             wanted = nil
