@@ -161,7 +161,11 @@ extension Raft {
             return false
         }
         guard let doubt else {
-            return doubtful.contains { isHeard($0, within: timing.electionNsMax, now.monotonicNs) }
+            // A majority of sure voters elects a leader, which knows whether `learner` has voted.
+            let waiting = doubtful.count {
+                isHeard($0, within: timing.electionNsMax, now.monotonicNs)
+            }
+            return waiting > 0 && 2 * waiting >= electorate.voters.count
         }
         let silent = doubt.silent(among: witnesses(of: doubt))
         return silent.contains(learner) && !silent.contains(where: isVoter)

@@ -38,4 +38,28 @@ import Testing
         }
         #expect(!cluster.isBroken)
     }
+
+    /// Node 2 has missed the promotion, and its restart has reset its commit index.
+    @Test func `a wiped voter is not readmitted while the others can elect a leader`() throws {
+        let cluster = try Cluster(ClusterOptions(nodes: 4))
+        cluster.wait(ms: 3000)
+        cluster.addNode()
+        cluster.network.rules[.init(from: 1, to: 5)] = .lose
+        cluster.governance.join(5, at: 1)
+        cluster.wait(ms: 1000)
+        try #require(cluster.governance.status(of: 2)?.learners == [cluster[5].number])
+        cluster.stop(2)
+        cluster.network.rules = [:]
+        cluster.governance.join(5, at: 1)
+        cluster.wait(ms: 4000)
+        try #require(cluster.governance.status(of: 1)?.voters.count == 5)
+        for node in [1, 3, 4, 5] { cluster.crash(node, losesPower: false) }
+        cluster.putBack(3, to: cluster[3].disk)
+        for node in [2, 3] { cluster.start(node) }
+        var outcomes: [Bool] = []
+        cluster.observer = { if case .decided(_, let isMade) = $0 { outcomes.append(isMade) } }
+        cluster.governance.join(5, at: 2, as: cluster[5].description)
+        cluster.wait(ms: 10_000)
+        #expect(outcomes == [false])
+    }
 }
