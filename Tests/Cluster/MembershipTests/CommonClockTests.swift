@@ -134,6 +134,30 @@ private struct ClockWorld {
         #expect((world.judgement(2) == .sound) == (abs(skew) <= 60_000))
     }
 
+    @Test(arguments: [-3_600_000, 3_600_000] as [Int64])
+    func `two clocks that disagree wait for the third instead of jumping later`(skew: Int64) {
+        var world = ClockWorld([0, skew, 0], started: false)
+        world.start(0)
+        world.start(1)
+        world.wait(ms: 5000)
+        #expect(world.judgement(0) != .sound && world.judgement(1) != .sound)
+        world.start(2)
+        world.wait(ms: 5000)
+        #expect(world.isAll(near: 0) && world.moves.isEmpty)
+        #expect(world.judgement(0) == .sound)
+    }
+
+    @Test(arguments: [-3_600_000, 3_600_000] as [Int64])
+    func `a remembered cluster time decides between two clocks`(skew: Int64) {
+        var world = ClockWorld([0, skew, 0])
+        world.wait(ms: 3000)
+        let remembered = world.machines.indices.map { world.stop($0) }
+        for index in [0, 1] { world.start(index, rememberedNs: remembered[index]) }
+        world.wait(ms: 3000)
+        #expect(world.isAll(near: 0))
+        #expect(world.judgement(0) == .sound && world.judgement(1) != .sound)
+    }
+
     /// Of five clocks two are wrong, and of the three that come back two: theirs were the middle.
     @Test(arguments: [-50_000, 50_000] as [Int64])
     func `when all have ended, those that come back go by the time they had`(skew: Int64) {

@@ -243,8 +243,12 @@ public struct CommonClock: Sendable {
         let walls = walls(now)
         if isMost(walls.count), mostKnownNs == nil { mostKnownNs = now.monotonicNs }
         let hasWaited = mostKnownNs.map { now.monotonicNs >= $0 + Self.gatherNs } ?? false
-        guard walls.count > peers.count || hasWaited else {
+        let areAllKnown = walls.count > peers.count
+        // A missing member could overturn a guess, and the jump would then expire keys early.
+        let isTie = !areAllKnown && walls[walls.count / 2] - Self.lowerMiddle(walls) > boundNs
+        guard areAllKnown || hasWaited, !isTie else {
             offsetNs = wall(now)
+            isShared = hasWaited && rememberedNs != nil
             return
         }
         offsetNs = Self.lowerMiddle(walls)
