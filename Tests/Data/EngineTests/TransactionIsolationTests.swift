@@ -13,6 +13,18 @@ import Testing
 @testable import MartletSimulator
 
 @Suite struct TransactionIsolationTests {
+    @Test func `a lock's holder does not wait for the transactions queued behind it`() throws {
+        let test = try SessionCluster { $0.consistency.timeoutMs = 20_000 }
+        test.cluster.network.rules[.init(from: 2, to: 3)] = .lose
+        let first = try test.send("[INCR k, INCR k]", at: 2)
+        test.cluster.wait(ms: 20)
+        test.cluster.network.rules = [:]
+        let second = try test.send("[INCR k, INCR k]", at: 1)
+        test.cluster.wait(ms: 1500)
+        #expect(first.openCount == 0 && second.openCount == 0)
+        #expect(try test.ask("GET k") == .bulk("4"))
+    }
+
     @Test func `a multi-key read shows a state that existed, despite skew and pauses`() throws {
         let test = try SessionCluster(nodes: 5) { $0.shards = 2 }
         let (a, b) = (

@@ -251,6 +251,9 @@ extension Coordination {
             return (next, round.locks.awaited.isEmpty ? round.resume() : .none)
         }
         guard let (next, effect) = progress else { fatalError("the read has ended") }
+        if lockService.keyLocks.claimCount > 0 {
+            lockService.noteLockResponse(from: node, in: id, &reads, context)
+        }
         if !next.isEmpty { requestLocks(at: next, of: id, &store, &context) }
         continueRead(id, with: effect, &store, &context)
     }
@@ -378,9 +381,9 @@ extension Coordination {
         return true
     }
 
-    /// A replica has refused the round for a lock or an intent that this node may not know of. The
-    /// round gives up its other locks, so that nobody waits for it, and its commands try again
-    /// after a tick.
+    /// A replica has refused or delayed the round, perhaps for a lock or an intent that this node
+    /// does not know of. The round gives up its other locks, so that nobody waits for it, and its
+    /// commands try again after a tick.
     mutating func backOff(_ id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext)
     {
         guard reads.rounds.look(id, { $0?.isDetached == false }) else { return }

@@ -121,10 +121,26 @@ extension LockService {
         guard let queue = queues.queue(of: key), case .reading(let id) = queues[queue].state else {
             return
         }
-        let nowNs = context.now.monotonicNs
+        _ = reads.rounds.update(id) { $0.restartLockWait(context) }
+    }
+
+    /// An arbiter's grant can arrive before the release of the transaction that it has waited for.
+    func noteLockResponse(
+        from node: NodeNumber, in id: UInt64, _ reads: inout ReadRounds, _ context: ShardContext
+    ) {
         _ = reads.rounds.update(id) { round in
-            let waitNs = context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
-            round.locks.untilNs = max(round.locks.untilNs, nowNs + waitNs)
+            guard round.isAwaitingLocks,
+                round.replicas.holderPlace(of: node).map(round.locks.arbiters.contains) == true,
+                keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id) != nil
+            else { return }
+            round.restartLockWait(context)
         }
+    }
+}
+
+extension ReadRound {
+    fileprivate mutating func restartLockWait(_ context: ShardContext) {
+        let waitNs = context.lockWaitNs(timeoutMs: consistency.timeoutMs)
+        locks.untilNs = max(locks.untilNs, context.now.monotonicNs + waitNs)
     }
 }

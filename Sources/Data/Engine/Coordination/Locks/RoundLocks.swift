@@ -66,11 +66,12 @@ struct RoundLocks: Sendable {
             nodes.next().map { replicas.nodes[$0] }, nodes.next().map { replicas.nodes[$0] })
     }
 
+    var isAwaitingArbiter: Bool { !awaited.intersection(arbiters).isEmpty }
+
     /// The place has granted or refused its lock. Returns the places to ask now.
     mutating func noteResponse(from place: Int) -> PlaceSet {
         guard awaited.remove(place), arbiters.contains(place) else { return PlaceSet() }
-        let due =
-            awaited.intersection(arbiters).isEmpty ? deferred : deferred.intersection(arbiters)
+        let due = isAwaitingArbiter ? deferred.intersection(arbiters) : deferred
         deferred = deferred.subtracting(due)
         return due.intersection(awaited)
     }

@@ -233,6 +233,8 @@ extension Coordination {
                 lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
                     != nil
             {
+                // The transactions are queued behind this round, and would wait for it in turn.
+                guard round.locks.isAwaitingArbiter else { return backOff(id, &store, &context) }
                 dueNs = nowNs + Self.claimCheckNs
             }
             reads.deadlines.schedule(id, atNs: min(dueNs, round.deadlineNs), nowNs: nowNs)
