@@ -10,9 +10,14 @@ extension Object {
     /// different stamps, the earlier stays (`merge`).
     public mutating func settleStamps(past limit: Timestamp, to least: Timestamp) -> Bool {
         var isChanged = false
+        // Increments count only into values that are no later, so they must not fall behind those.
+        let leastOfShares = entries.reduce(least) {
+            $1.isRegister && $1.stamp <= limit ? max($0, $1.stamp) : $0
+        }
         for index in entries.indices where entries[index].rank > limit {
             let stamp = entries[index].stamp
-            entries[index].settle(at: stamp > limit ? least : stamp)
+            let settled = entries[index].share == nil ? least : leastOfShares
+            entries[index].settle(at: stamp > limit ? settled : stamp)
             isChanged = true
         }
         if let latest = collections?.latestStamp, latest > limit {

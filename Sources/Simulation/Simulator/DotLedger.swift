@@ -178,7 +178,9 @@ struct DotLedger {
                 violations.append("nobody made \(entry.dot) of \(Text.show(key.bytes))")
                 continue
             }
-            if let stamp = fact.stamp, entry.stamp != stamp, !isSettled(entry.stamp, of: stamp) {
+            if let stamp = fact.stamp, entry.stamp != stamp, !isSettled(entry.stamp, of: stamp),
+                !isSettledIncrement(entry, of: stamp, key)
+            {
                 violations.append("\(entry.dot) of \(Text.show(key.bytes)) has two stamps")
             }
             if let value = Self.value(entry), value != fact.value {
@@ -191,6 +193,17 @@ struct DotLedger {
     private func isSettled(_ stamp: Timestamp, of original: Timestamp) -> Bool {
         let isLeast = flushStamps.contains { $0 + 1 == stamp.rawValue }
         return isLeast && stamp < original || stamp.wallMs + 60_000 < original.wallMs
+    }
+
+    /// An increment is settled at the timestamp of the value that it counts into.
+    private func isSettledIncrement(_ entry: Entry, of original: Timestamp, _ key: ObjectKey)
+        -> Bool
+    {
+        guard case .share = entry.content, entry.stamp < original else { return false }
+        return made[key, default: []].contains { dot in
+            let fact = facts[Event(key: key, dot: dot)]
+            return fact?.value != nil && fact?.stamp == entry.stamp
+        }
     }
 
     /// What comes to be settled gets the least stamp after the last flush.

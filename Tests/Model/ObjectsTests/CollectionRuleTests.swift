@@ -307,6 +307,18 @@ struct CollectionRuleTests {
         #expect(try merged() == "new old")
     }
 
+    @Test mutating func `increments with a settled timestamp still count`() throws {
+        a.write(.assign(Site.bytes("10"), deadline: .remove))
+        try b.take(a)
+        b.nowMs = 9_000_000
+        b.write(.increment(5))
+        try a.take(b)
+        let least = Timestamp(rawValue: 1)
+        let isSettled = a.object.settleStamps(past: Timestamp(wallMs: 2_000), to: least)
+        #expect(isSettled && a.text == "15")
+        #expect(try merged() == "15" && b.object.latestStamp.wallMs == 1_000)
+    }
+
     @Test mutating func `timestamps can be settled and renewed without moving elements`() throws {
         b.nowMs = 9_000_000
         b.push("1", "2")
