@@ -12,6 +12,10 @@ import Testing
         #expect(try SimulationResult(running: 8_000_759).findings == [])
     }
 
+    @Test func `a command behind transactions keeps its lock when the arbiter returns`() throws {
+        #expect(try SimulationResult(running: 8_004_444).findings == [])
+    }
+
     /// Seed 230 postpones a write whose copies differ. Seed 239 verifies a hot partition.
     @Test(arguments: [230, 239] as [UInt64])
     func `postponed writes and comparisons between regions end`(seed: UInt64) throws {

@@ -162,10 +162,13 @@ extension Coordination {
         locks.followsTransaction =
             lockService.keyLocks.claimCount > 0
             && lockService.keyLocks.claimsEndNs(on: request.key) != nil
+        // The timeout of a queued command includes its wait for transactions.
+        let queuedNs =
+            request.locking == .queued ? UInt64(request.consistency.timeoutMs) * 1_000_000 : 0
         // Nodes may disagree about the arbiter for long, and the key must stay writable.
         if request.wasRefused, request.locking != .claims, !locks.followsTransaction,
             context.routing.featureLevel >= .intents,
-            context.now.monotonicNs >= command.arrivedNs + waitNs / 2
+            context.now.monotonicNs >= command.arrivedNs + max(waitNs / 2, queuedNs / 4)
         {
             context.counters.lockTimeouts += 1
             locks.mode = .plain(isExclusive: false, Arbiters())
