@@ -178,6 +178,8 @@ final class Process {
         var isWritingLate = false
         /// What leaves at the end of this pass, one frame a connection.
         var outbox: [Outgoing] = []
+        /// When the commands that this pass has forwarded arrive, by node. Never iterated.
+        var forwardArrivalsNs: [Int: UInt64] = [:]
 
         init(plane: DataPlane, topology: Topology, rules: ConsistencyRules, pass: Pass) {
             self.plane = plane
@@ -192,6 +194,8 @@ final class Process {
             var isAnswer: Bool
             var messages: [PeerMessage] = []
             var writer = PeerFrameWriter()
+            /// The earliest arrival of a frame with forwarded commands; nil for other frames.
+            var notBeforeNs: UInt64?
         }
 
         /// Queues the parts of a pass over everything in the inbox.

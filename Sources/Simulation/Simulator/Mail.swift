@@ -66,6 +66,11 @@ struct Mail {
             state.outbox.append(
                 Process.Shard.Outgoing(target: target, connection: connection, isAnswer: isAnswer))
         }
+        // A session can extend a forwarded batch after the pass has sent its frames. TCP keeps the
+        // two parts in order.
+        if case .forward = message, state.outbox[open].notBeforeNs == nil {
+            state.outbox[open].notBeforeNs = state.forwardArrivalsNs[target] ?? 0
+        }
         state.outbox[open].messages.append(message)
         state.outbox[open].writer.append(message, by: view)
         cluster.planPass(index, shard)
@@ -93,7 +98,10 @@ struct Mail {
                 $0.target == outgoing.target && $0.connection == outgoing.connection
                     && $0.isAnswer == outgoing.isAnswer
             }
-            arrivals[way ?? 0] = dispatch(envelope, notBeforeNs: arrivals[way ?? 0])
+            let arrivalNs = dispatch(
+                envelope, notBeforeNs: max(arrivals[way ?? 0], outgoing.notBeforeNs ?? 0))
+            arrivals[way ?? 0] = arrivalNs
+            if outgoing.notBeforeNs != nil { state.forwardArrivalsNs[outgoing.target] = arrivalNs }
             for trap in cluster[index].traps where outgoing.messages.contains(where: trap.isSprung)
             {
                 cluster.spring(trap, at: index, towards: outgoing.target)

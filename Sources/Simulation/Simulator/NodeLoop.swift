@@ -84,6 +84,7 @@ struct NodeLoop {
     private func endPass() {
         state.passNow = nil
         state.inputs.removeAll(keepingCapacity: true)
+        if !state.forwardArrivalsNs.isEmpty { state.forwardArrivalsNs = [:] }
         cluster.setTimer(place)
         if state.wantsSync {
             state.wantsSync = false

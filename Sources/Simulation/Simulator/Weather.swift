@@ -17,7 +17,8 @@ struct Weather {
     var stragglerOneIn: Int?
     /// One message in so many arrives twice. TCP does not repeat, but nobody relies on that.
     var duplicateOneIn: Int?
-    /// Whether a connection's frames arrive in order, as over TCP. Only locks rely on that.
+    /// Whether a connection's frames arrive in order, as over TCP. Only locks rely on that, and
+    /// the commands that one pass forwards, which are always kept in order.
     var keepsOrder = false
 
     /// How late such a message is at most, in ms.

@@ -22,6 +22,13 @@ import Testing
         #expect(result.findings == [], "seed \(seed): \(result.plan)")
     }
 
+    /// A read through a node that lags behind a change of n, a forwarded batch in two frames, and
+    /// a lost page that only the last read discovers.
+    @Test(arguments: [8_005_114, 8_005_186, 8_005_764] as [UInt64])
+    func `a rare but correct history breaks no rule`(seed: UInt64) throws {
+        #expect(try Self.result(seed).findings == [])
+    }
+
     @Test(arguments: [1003, 1 << 40] as [UInt64])
     func `a seed gives the same run, with its events or without`(seed: UInt64) throws {
         let one = try Self.result(seed)

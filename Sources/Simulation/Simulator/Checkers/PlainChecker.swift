@@ -72,7 +72,9 @@ final class PlainChecker: Checker {
     /// What has happened to a key, flushes included.
     static func records(of key: ObjectKey, _ scene: Scene) -> [CommandRecord] {
         let operations = scene.history.operations(on: key)
-        let replicas = scene.cluster.reigns.replicaCounts(of: key, since: operations.first)
+        // A later operation's node may still use an earlier topology.
+        let oldest = operations.min { $0.epoch < $1.epoch }
+        let replicas = scene.cluster.reigns.replicaCounts(of: key, since: oldest)
         let periods = scene.cluster.reigns.unverifiedWritePeriods(operations)
         let areSeparate = scene.hasSeparateQuorums(key)
         return operations.map { operation in

@@ -560,12 +560,15 @@ final class Simulation {
         return true
     }
 
+    private var allReplicas: ConsistencyOverride {
+        ConsistencyOverride(
+            exactly: Consistency(
+                r: max(plan.options.n, cluster.placement.replicaCount), w: 1, timeoutMs: 5000))
+    }
+
     /// A read at ALL merges what the replicas hold and repairs them. One is made of each key, by
     /// one node: another one might read a merge that was never repaired.
     private func readEverything() {
-        let all = ConsistencyOverride(
-            exactly: Consistency(
-                r: max(plan.options.n, cluster.placement.replicaCount), w: 1, timeoutMs: 5000))
         let nodes = cluster.members.map(\.index)
         for key in scene.history.keys {
             let one = nodes[Int.random(in: 0..<nodes.count, using: &random)]
@@ -576,7 +579,7 @@ final class Simulation {
                 .filter { $0 != cluster.region(of: one) }
                 .compactMap { cluster.members(in: $0).first?.index }
             for node in scene.mayPrune ? nodes : [one] + others {
-                check([cluster.submit(Self.read(key, by: "DGET"), at: node, all)])
+                check([cluster.submit(Self.read(key, by: "DGET"), at: node, allReplicas)])
             }
             guard !isBroken else { return }
         }
@@ -598,13 +601,23 @@ final class Simulation {
         ]
     }
 
-    /// With nothing wrong any more, everything must succeed.
-    private func check(_ numbers: [UInt64]) {
+    /// With nothing wrong any more, everything must succeed. Only the command that discovers a lost
+    /// page fails, and starts the repair.
+    private func check(_ numbers: [UInt64], mayDiscoverLoss: Bool = true) {
         cluster.wait(ms: 20)
         guard comesToRest() else { return }
         for number in numbers {
             let request = cluster.clients[number]
             guard case .error(let text) = request.reply else { continue }
+            if mayDiscoverLoss, case let key = ObjectKey(request.words[1]),
+                CollectionKey(key) != nil, scene.damage.isCorrupted(key, on: request.node),
+                text.hasPrefix("NOQUORUM this replica's copy cannot be read")
+            {
+                cluster.wait(ms: 200)
+                let retry = cluster.submit(request.words, at: request.node, allReplicas)
+                check([retry], mayDiscoverLoss: false)
+                continue
+            }
             scene.fail(.everythingWorksAgain, "\(Text.show(request.words[1])): \(text)")
         }
     }

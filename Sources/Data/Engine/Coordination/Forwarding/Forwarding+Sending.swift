@@ -45,7 +45,7 @@ extension Forwarding {
         return true
     }
 
-    /// Adds the lane's new last command to the batch, if that is still in the same frame.
+    /// Adds the lane's new last command to the batch, if this pass has begun that batch.
     mutating func extendBatch(
         of lane: LaneID, with id: EntryID, _ conditions: NodeConditions,
         _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ context: inout ShardContext
