@@ -40,7 +40,9 @@ extension GroupChecker {
             pushed += push.commands[0].count - 2
             var dueNs = (push.end?.ns ?? 0) + Self.wakeNsMax
             let isCalm = dueNs < calmUntilNs
-            if !isCalm { dueNs += UInt64(lost) * Self.goneNsMax }
+            // A node can also crash between a waiter's reply and the end of its turn.
+            let gone = max(lost, scene.lastEndNs >= push.startNs ? 1 : 0)
+            if !isCalm { dueNs += UInt64(gone) * Self.goneNsMax }
             // A log serves nobody while it elects a leader.
             guard dueNs < (group.mode == .linearizable ? calmUntilNs : scene.health.isolatedUntilNs)
             else {

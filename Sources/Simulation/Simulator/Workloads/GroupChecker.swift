@@ -71,7 +71,11 @@ struct GroupChecker {
             scene.health.isolatedUntilNs < .max
         else { return nil }
         guard plan.options.featureLevel >= .intents else { return .tornBeforeIntents }
-        return plan.workloads?.isStrict == true && group.mode == .ordered ? nil : .tornByFaults
+        guard plan.workloads?.isStrict == true, group.mode == .ordered else { return .tornByFaults }
+        // The only copy of an intent or a decision leaves no `Damage` of the group's keys.
+        let mayHaveLostDecision =
+            scene.health.replicasMin == 1 && scene.cluster.nodes.contains(where: \.wasRestored)
+        return mayHaveLostDecision ? .onlyReplicaRestored : nil
     }
 
     /// Whoever reads all accounts at once finds their sum unchanged, and so it is in the end.
