@@ -42,8 +42,8 @@ final class Scene {
     var shares = CheckerCoverage()
     /// When a node last went on after a pause, or a disk at its usual pace.
     var lastResumeNs: UInt64 = 0
-    /// When a process last ended.
-    var lastEndNs: UInt64 = 0
+    /// When processes have ended, ascending.
+    var endsNs: [UInt64] = []
     /// The latest flush that an admin was told to be made everywhere.
     var confirmedFlush: UInt64 = 0
     /// Whether everything is healed and nobody writes any more.

@@ -35,7 +35,7 @@ final class HandoffChecker: Checker {
     }
 
     private func excuse(for write: History.Operation, _ scene: Scene) -> Excuse? {
-        if write.startedNs <= scene.lastEndNs { return .hintNotStored }
+        if write.startedNs <= scene.endsNs.last ?? 0 { return .hintNotStored }
         if scene.flushes.fate(of: write) == .open { return .flushed }
         if scene.mayHaveLostCopy(of: write) { return .copyLost }
         return scene.mayBePruned(write.key, sinceNs: write.startedNs) ? .dotPruned : nil

@@ -300,7 +300,7 @@ final class Simulation {
         case .flushed(let node, _, let stamp, let hasServed):
             scene.flushes.note(stamp, by: node, hasServed: hasServed, atNs: cluster.timeNs)
         case .ended(let node):
-            scene.lastEndNs = cluster.timeNs
+            scene.endsNs.append(cluster.timeNs)
             scene.flushes.noteEnd(of: node, atNs: cluster.timeNs)
         case .resumed: scene.lastResumeNs = cluster.timeNs
         case .trapped(let node, let trap, let target):

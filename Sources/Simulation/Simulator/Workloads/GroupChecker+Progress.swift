@@ -35,13 +35,17 @@ extension GroupChecker {
         let pops = group.calls.filter { $0.commands[0][0] == "BLPOP" }
         // One that has failed or is gone may have taken an element with it.
         let lost = pops.count(where: \.isUnknown)
+        // A node can also crash after a waiter's reply, before the end of its turn has arrived.
+        let gone = pops.count { pop in
+            guard !pop.isUnknown, let endNs = pop.end?.ns else { return true }
+            let inFlightNs = endNs...endNs + scene.cluster.slowestMessageNs
+            return scene.endsNs.contains { inFlightNs.contains($0) }
+        }
         var pushed = 0
         for push in group.calls where push.commands[0][0] == "RPUSH" && push.isAcknowledged {
             pushed += push.commands[0].count - 2
             var dueNs = (push.end?.ns ?? 0) + Self.wakeNsMax
             let isCalm = dueNs < calmUntilNs
-            // A node can also crash between a waiter's reply and the end of its turn.
-            let gone = max(lost, scene.lastEndNs >= push.startNs ? 1 : 0)
             if !isCalm { dueNs += UInt64(gone) * Self.goneNsMax }
             // A log serves nobody while it elects a leader.
             guard dueNs < (group.mode == .linearizable ? calmUntilNs : scene.health.isolatedUntilNs)
