@@ -129,6 +129,39 @@ import Testing
         }
     }
 
+    /// The write is committed by the leader and one follower, whose disk is then restored. No
+    /// replica has applied it, so anti-entropy finds them equal.
+    @Test(arguments: [InjectedBug?.none, .countsRestoredReplica])
+    func `a restored replica elects no leader that lacks a committed write`(bug: InjectedBug?)
+        throws
+    {
+        try injecting(bug) {
+            let cluster = try makeCluster(nodes: 5)
+            let replicas = cluster.replicas(of: key)
+            let (leader, absent, restored) = (replicas[0], replicas[1], replicas[2])
+            try call("SET k 1", at: leader, cluster)
+            cluster.wait(ms: 2000)
+            let backup = cluster[restored].disk
+            cluster.network.withoutLogMessages = [absent]
+            try call("SET k 2", at: leader, cluster)
+            cluster.network.withoutLogMessages = [leader, absent, restored]
+            cluster.weather.syncMs = 0
+            for node in [leader, restored] { cluster.crash(node, losesPower: true) }
+            cluster.putBack(restored, to: backup)
+            for node in [leader, restored] { cluster.start(node) }
+            cluster.wait(ms: 15_000)
+            cluster.crash(leader, losesPower: false)
+            cluster.network.withoutLogMessages = []
+            cluster.wait(ms: 5000)
+            let read = cluster.submit("GET k", at: absent)
+            cluster.wait(msMax: 30_000) { cluster.clients[read].reply != nil }
+            #expect((cluster.clients[read].reply == .bulk("1")) == (bug != .none))
+            guard bug == .none else { return }
+            cluster.start(leader)
+            #expect(try call("GET k", at: absent, cluster) == .bulk("2"))
+        }
+    }
+
     /// No member confirms a single node's topology, and no command may come to start an election.
     @Test func `a single node empties its log after a restart, so that purges go on`() throws {
         let cluster = try makeCluster(nodes: 1)

@@ -129,8 +129,7 @@ enum Mistake: Sendable {
             .readsWithoutConfirming, .acknowledgesUnsynced:
             [.registers]
         // A late write to a register can pass for one with an unknown outcome.
-        case .appliesUncommitted, .countsRestoredReplica:
-            [.queues, .streams, .bank]
+        case .appliesUncommitted: [.queues, .streams, .bank]
         case .readsPassTransactions, .transactionsAlwaysWait, .dropsLocksOfLostDrivers,
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters, .forgetsIntents,
             .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
@@ -162,8 +161,7 @@ enum Mistake: Sendable {
             .waitsAtFormerHome, .readsYoungValues, .reordersGroups, .trustsUnreadableArbiter:
             .races
         case .appliesUncommitted, .readsWithoutConfirming, .adoptsOwnLog,
-            .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica, .expiresWithoutLogging,
-            .forgetsIntents:
+            .trustsOwnStore, .acknowledgesUnsynced, .expiresWithoutLogging, .forgetsIntents:
             .logs
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision,
             .cutsDuringCommits:
@@ -245,7 +243,6 @@ enum Mistake: Sendable {
         case .acknowledgesUnsynced, .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly,
             .commitsWithoutDecision, .retiresActorsEarly:
             [.blackout]
-        case .countsRestoredReplica: [.diskPutBack, .isolation, .crash]
         case .appliesUncommitted, .readsWithoutConfirming:
             [.oneWayCut, .cut, .isolation, .crash]
         case .expiresWithoutLogging: [.clockJump]

@@ -58,8 +58,7 @@ extension PlantedBug {
             .ignoresOtherArbiters, .reroutesSteps, .queuesStepsBehindWaiters:
             [.transactionsAtomic, .strictlySerializable, .locksInTime]
         case .appliesUncommitted, .readsWithoutConfirming, .adoptsOwnLog,
-            .trustsOwnStore, .acknowledgesUnsynced, .countsRestoredReplica,
-            .expiresWithoutLogging, .forgetsIntents:
+            .trustsOwnStore, .acknowledgesUnsynced, .expiresWithoutLogging, .forgetsIntents:
             [.strictlySerializable]
         case .wakesNewestWaiter, .leaverKeepsTurn, .waitsAtFormerHome: [.waitersServed]
         case .skipsRepeatedKeys, .skipsTransactionOnce, .splitsBlocks: [.strictlySerializable]

@@ -29,7 +29,7 @@ public struct PlantedBug: Sendable {
     private static let foundByUnitTests: [InjectedBug] = [
         .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
         .movesWithoutLog, .restartsCounters, .servesBeforeEmptyEntry, .locksOneArbiter,
-        .locksBesideOverwrites, .trustsHomeClock,
+        .locksBesideOverwrites, .trustsHomeClock, .countsRestoredReplica,
     ]
 
     public static let all = InjectedBug.allCases.filter { !foundByUnitTests.contains($0) }.map {
@@ -278,7 +278,6 @@ public struct PlantedBug: Sendable {
         case .adoptsOwnLog: ("a new leader drops committed entries", 3000)
         case .trustsOwnStore: ("a new leader misses applied entries", 3000)
         case .acknowledgesUnsynced: ("an entry is lost with the power", 3000)
-        case .countsRestoredReplica: ("a restored replica forgets a promise", 3000)
         case .expiresWithoutLogging: ("an expired lock revives", 3000)
         case .forgetsIntents: ("a failover unlocks a prepared key", 3000)
         case .sharesExclusiveLocks: ("two coordinators hold a key's lock at once", 30)
