@@ -50,6 +50,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let regions = fourth
     /// The follower in the topology, and its checkpoints.
     public static let following = fourth
+    /// Requests for values that a replica has expired too early.
+    public static let droppedValues = fourth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

@@ -3,6 +3,7 @@ import MartletControlPlane
 import MartletEngine
 import MartletEssentials
 import MartletMembership
+import MartletObjects
 import MartletPlacement
 import MartletRESP
 import MartletRecords
@@ -47,6 +48,36 @@ import Testing
         cluster.setCut(false, around: 1)
         cluster.wait(ms: 8000)
         for node in [1, 4] { #expect(call("SISMEMBER ql e", at: node, cluster) == .integer(1)) }
+    }
+
+    /// Each write is on the WAN while the other is made, and the first expires only at its origin.
+    @Test(arguments: [false, true])
+    func `a sibling that one region has expired too early comes back from another`(restarts: Bool)
+        throws
+    {
+        let cluster = try makeCluster()
+        cluster.submit("SET ql old PX 25", at: 1)
+        cluster.wait(ms: 15)
+        cluster.submit("SET ql new", at: 4)
+        cluster.wait(ms: 15)
+        try #require(cluster.sweepExpired())
+        func siblingCounts() -> [Int?] {
+            (1...6).map { cluster.known(key("ql"), by: $0)?.siblings(nowMs: .max).count }
+        }
+        let differ = cluster.wait(msMax: 100, stepMs: 1) { siblingCounts() == [1, 1, 1, 2, 2, 2] }
+        try #require(differ)
+        cluster.setCut(true, around: 1)
+        for node in 1...3 where restarts {
+            cluster.crash(node, losesPower: false)
+            cluster.start(node)
+        }
+        cluster.wait(ms: 5000)
+        for node in 1...3 where restarts {
+            #expect(call("GET ql", at: node, cluster) == .bulk("new"))
+        }
+        cluster.setCut(false, around: 1)
+        cluster.wait(ms: 15_000)
+        #expect(siblingCounts() == [2, 2, 2, 2, 2, 2])
     }
 
     @Test func `a local collection is served while it is copied from another region`() throws {

@@ -108,6 +108,7 @@ extension DataPlane {
         while let copy = store.expiries.found.take(&context) {
             maintenance.confirmExpiry(of: copy, coordination, &store, &context)
         }
+        while let value = store.droppedValues.take(&context) { maintenance.fetch(value, &context) }
         while let key = store.changedKeys.take(&context) {
             blocking.noteChange(of: key, &store, &context)
         }

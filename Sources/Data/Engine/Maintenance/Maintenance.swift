@@ -18,6 +18,7 @@ struct Maintenance: Sendable {
     var tombstoneGC = TombstoneGC()
     var purgeCatchUp = PurgeCatchUp()
     var verification = Verification()
+    var droppedValues = DroppedValues()
     var corruptionRepair = CorruptionRepair()
     var cellFetches = CellFetches()
     var expiryEvents = ExpiryEvents()
@@ -44,6 +45,7 @@ struct Maintenance: Sendable {
         corruptionRepair.handle(event, &store, &context)
         cellFetches.handle(event, &store, &context)
         expiryEvents.handle(event, &store, &context)
+        droppedValues.handle(event, &store, &context)
     }
 
     /// Passes a response or a load to the job that chose its ID.
@@ -61,6 +63,7 @@ struct Maintenance: Sendable {
         case .rescue: corruptionRepair.handle(event, &store, &context)
         case .cells: cellFetches.handle(event, &store, &context)
         case .expiry: expiryEvents.handle(event, &store, &context)
+        case .droppedValue: droppedValues.handle(event, &store, &context)
         case nil:
             // The holder of hints awaits responses, and their receiver awaits loads.
             guard case .loaded = event else { return hintedHandoff.handle(event, &store, &context) }
@@ -176,6 +179,7 @@ struct Maintenance: Sendable {
         tombstoneGC.tick(antiEntropy.pairs, &store, &context)
         purgeCatchUp.tick((), &store, &context)
         verification.tick((), &store, &context)
+        droppedValues.tick((), &store, &context)
         corruptionRepair.tick((), &store, &context)
         expiryEvents.retry(inFlight, &store, &context)
     }
@@ -235,6 +239,10 @@ struct Maintenance: Sendable {
         of copy: ExpiredCopy, _ inFlight: some InFlightRequests, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) { expiryEvents.begin(copy, inFlight, &store, &context) }
+
+    mutating func fetch(_ value: DroppedValue, _ context: inout ShardContext) {
+        droppedValues.begin(value, &context)
+    }
 
     mutating func fetchCells(
         from source: CellSource, _ store: inout ReplicaStore, _ context: inout ShardContext

@@ -139,6 +139,7 @@ extension ReplicaStore {
         }
         if !context.bounds.isEmpty { noteBoundedLoad(handle) }
         if context.feed.isOn { setExpiryTimer(of: handle, &context) }
+        if withObject(handle, { $0.hasDroppedValue }) { reportDroppedValue(of: handle, &context) }
         settleStamps(handle: handle, &context)
         return handle
     }

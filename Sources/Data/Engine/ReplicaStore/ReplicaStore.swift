@@ -41,6 +41,7 @@ struct ReplicaStore: Sendable {
     /// The keys whose changes go to `changedKeys`. Looked up and never iterated.
     var reportedKeys: Set<ObjectKey> = []
     var changedKeys = Outbox<ObjectKey>()
+    var droppedValues = Outbox<DroppedValue>()
     /// The keys that have a `StagedObject`, and whether it is undisturbed.
     var stagedKeys = KeyTable<Bool>()
     var recentChanges = RecentChanges()
@@ -285,7 +286,16 @@ struct ReplicaStore: Sendable {
         }
         context.effects.append(.write(.put(.objects, key: name, value: record)))
         if !reportedKeys.isEmpty { reportChange(handle: handle, &context) }
+        if withObject(handle, { $0.hasDroppedValue }) { reportDroppedValue(of: handle, &context) }
         return patch ?? record
+    }
+
+    @inline(never)
+    mutating func reportDroppedValue(of handle: CacheHandle, _ context: inout ShardContext) {
+        let nowMs = context.ttlClockMs
+        if let value = withEntry(handle, { DroppedValue(of: $0.key, $0.object, nowMs: nowMs) }) {
+            droppedValues.post(value, &context)
+        }
     }
 
     @inline(never)

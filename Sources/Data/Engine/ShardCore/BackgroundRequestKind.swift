@@ -24,6 +24,8 @@ enum BackgroundRequestKind: UInt32, Sendable {
     /// Confirming an expiry, by a check that has the expiry time for its digest. An earlier release
     /// serves it as a client's read, and returns its copy.
     case expiry = 0xFFFF_FFF6
+    /// Fetching a value that this replica has expired too early.
+    case droppedValue = 0xFFFF_FFF5
 
     /// Nil if `id` is not a background request's.
     init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }

@@ -105,6 +105,10 @@ struct CorruptionRepair: MaintenanceJob {
                 outbox.post(.antiEntropy(.invalidate(partition)), &context)
             case .departedActors(let partition):
                 outbox.post(.tombstoneGC(.departedActorsFound(partition)), &context)
+            case .droppedValue(let key, let object):
+                if let value = DroppedValue(of: key, object, nowMs: context.ttlClockMs) {
+                    store.droppedValues.post(value, &context)
+                }
             }
         }
     }

@@ -2,6 +2,7 @@ internal import MartletAntiEntropy
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
@@ -133,6 +134,8 @@ enum TreeFinding: Sendable {
     case scrubbed(PartitionID)
     /// Contexts name members that have left.
     case departedActors(PartitionID)
+    /// A value was dropped as expired, perhaps too early.
+    case droppedValue(ObjectKey, Object)
 }
 
 extension ReplicaStore {

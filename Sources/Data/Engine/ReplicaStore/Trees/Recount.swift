@@ -112,6 +112,9 @@ struct Recount: Sendable {
             }
             let digest = object.digest(at: RecordKey.position(of: record.key))
             found.append((segmentOf(record.key), digest))
+            if object.hasDroppedValue, let key = record.objectKey {
+                findings.append(.droppedValue(key, object))
+            }
             hasDeparted = hasDeparted || !object.idleActors(of: routing.departed).isEmpty
         }
         if hasDeparted { findings.append(.departedActors(partition)) }
