@@ -37,7 +37,7 @@ class Counter:
     PREFIX = [
         "env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=0",
         "valgrind", "--tool=callgrind", "--instr-atstart=no", "--callgrind-out-file=calls",
-        "--log-file=valgrind.log"]
+        "--separate-threads=yes", "--compress-strings=no", "--log-file=valgrind.log"]
 
     def __init__(self, process):
         self.process = process
@@ -50,14 +50,14 @@ class Counter:
             ["vgdb", f"--pid={self.process.pid}", *words], check=True, capture_output=True)
 
     def take(self):
-        """Instructions since the last time."""
+        """The event loops' instructions since the last time. Other threads flush and sweep at times
+        that no request decides."""
         self.tell("dump")
         self.dumps += 1
-        text = (self.directory / f"calls.{self.dumps}").read_text()
-        found = re.search(r"^(?:totals|summary): (\d+)", text, re.MULTILINE)
-        if not found:
-            raise StartError("valgrind has counted nothing")
-        return int(found[1])
+        threads = (path.read_text() for path in self.directory.glob(f"calls.{self.dumps}-*"))
+        return sum(
+            int(total) for text in threads if re.search(r"fn=epoll_p?wait", text)
+            for total in re.findall(r"^totals: (\d+)", text, re.MULTILINE))
 
 
 def name_of(case):
@@ -76,7 +76,8 @@ def measure(programs, runner, report):
     report.paragraph(
         f"What one node of three does for each of {operations:,} requests of one connection: n=3,"
         f" r=2, w=2, `wal-sync 1000`, {KEYS:,} keys, {VALUE_SIZE}-byte values. Counted by valgrind,"
-        " without the kernel's. A replica's share is that of requests that every replica answers: r=3,"
+        " in its event loops and without the kernel's."
+        " A replica's share is that of requests that every replica answers: r=3,"
         f" w=3. Commands other than GET and SET run in pipelines of {families.DEPTH} on"
         f" {families.KEYS} keys, whose collections grow to {families.ELEMENTS} elements.")
     found = costs(programs, runner, programs.martlet, operations)
@@ -149,6 +150,8 @@ def costs_of(cases, programs, runner, program, operations, quorum):
     start = time.monotonic()
     time.sleep(IDLE_SECONDS)
     idle_rate = counter.take() / (time.monotonic() - start)
+    if idle_rate == 0:
+        raise StartError("valgrind has counted nothing")
     found = {}
     for case in cases:
         workload, depth, is_coordinator = case
