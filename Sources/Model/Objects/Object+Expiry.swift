@@ -19,6 +19,14 @@ extension Object {
     /// The result is the plain merge without the expired entries. Its context contains them, so it
     /// supersedes them at every replica that it reaches, whichever merge that replica uses.
     public mutating func merge(_ other: Object, nowMs: UInt64) -> Bool {
+        guard collections != nil else { return mergeKeys(other, nowMs: nowMs) }
+        let theirs = other.withoutExpiredFields(beside: self, nowMs: nowMs)
+        // The two are concurrent then, so the merge reports a change.
+        if let mine = withoutExpiredFields(beside: other, nowMs: nowMs) { self = mine }
+        return mergeKeys(theirs ?? other, nowMs: nowMs)
+    }
+
+    private mutating func mergeKeys(_ other: Object, nowMs: UInt64) -> Bool {
         if let rest = other.withoutExpired(beside: self, nowMs: nowMs) { return merge(rest) }
         guard let rest = withoutExpired(beside: other, nowMs: nowMs) else { return merge(other) }
         self = rest
