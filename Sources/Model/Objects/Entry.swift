@@ -52,9 +52,9 @@ public struct Entry: Sendable, Equatable {
     public private(set) var lift: UInt64 = 0
     public var content: Content
     public var deadline: Deadline
-    /// A register whose writer said what it has seen (`DPUT`): increments that it has not seen
-    /// count into it whenever they were made. A plain write means to replace all that is older.
-    /// False where there is no register any more.
+    /// A register whose writer said what it has seen (`DPUT`), or that starts a counter: increments
+    /// that it has not seen count into it whenever they were made. A plain write means to replace
+    /// all that is older. False where there is no register any more.
     public var isCausal: Bool
 
     public init(

@@ -14,8 +14,8 @@ extension Object {
     ) {
         let isDiscarded = collections != nil && discardsQueue(mutation)
         switch mutation {
-        case .assign(let bytes, let change):
-            assign(bytes, change, dot: dot, stamp: stamp, nowMs: nowMs)
+        case .assign(let bytes, let change, let startsCounter):
+            assign(bytes, change, dot: dot, stamp: stamp, nowMs: nowMs, isCausal: startsCounter)
         case .increment(let amount):
             add(.integer(amount), dot: dot, stamp: stamp, nowMs: nowMs)
         case .incrementDecimal(let amount):

@@ -80,6 +80,44 @@ import Testing
         #expect(siblingCounts() == [2, 2, 2, 2, 2, 2])
     }
 
+    @Test(arguments: ["SETNX ql 0", "SET ql 0 NX EX 900"])
+    func `creating a counter keeps another region's earlier increments`(create: String) throws {
+        let cluster = try makeCluster()
+        cluster.setCut(true, around: 1)
+        for (node, amount) in [(1, 100), (4, 10)] {
+            call(create, at: node, cluster)
+            #expect(call("INCRBY ql \(amount)", at: node, cluster) == .integer(Int64(amount)))
+        }
+        cluster.setCut(false, around: 1)
+        cluster.wait(ms: 8000)
+        #expect(call("GET ql", at: 4, cluster) == .bulk("110"))
+        #expect(call("INCR ql", at: 1, cluster) == .integer(111))
+    }
+
+    @Test(
+        arguments: [
+            ["HINCRBY ql f 1"], ["HSET ql f 1"], ["HINCRBY ql f 1", "HEXPIRE ql 900 FIELDS 1 f"],
+        ], [false, true])
+    func `an expired field does not affect another region's later write`(
+        writes: [String], isPaged: Bool
+    ) throws {
+        let cluster = try makeCluster { if isPaged { $0.bounds.inlineCells = 1 } }
+        if isPaged { call("HSET ql a 1 b 2 c 3", at: 1, cluster) }
+        cluster.wait(ms: 200)
+        cluster.setCut(true, around: 1)
+        call("HINCRBY ql f 100", at: 1, cluster)
+        call("HPEXPIRE ql 500 FIELDS 1 f", at: 1, cluster)
+        cluster.wait(ms: 1000)
+        for write in writes { call(write, at: 4, cluster) }
+        cluster.setCut(false, around: 1)
+        cluster.wait(ms: 8000)
+        for node in [1, 4] { #expect(call("HGET ql f", at: node, cluster) == .bulk("1")) }
+        for node in 1...6 { cluster.crash(node, losesPower: false) }
+        for node in 1...6 { cluster.start(node) }
+        cluster.wait(ms: 3000)
+        for node in 1...6 { #expect(call("HGET ql f", at: node, cluster) == .bulk("1")) }
+    }
+
     @Test func `a local collection is served while it is copied from another region`() throws {
         let cluster = try makeCluster { $0.bounds.inlineCells = 1 }
         call("SADD ql a b c", at: 1, cluster)

@@ -151,7 +151,7 @@ public struct KeyEvent: Sendable, Equatable {
         default: break
         }
         return switch mutation {
-        case .assign(_, deadline: .set): [KeyEvent("set", .string), expire]
+        case .assign(_, .set, _): [KeyEvent("set", .string), expire]
         case .assign: [KeyEvent("set", .string)]
         case .setDeadline(.set): [expire]
         case .setDeadline: [KeyEvent("persist", .generic)]

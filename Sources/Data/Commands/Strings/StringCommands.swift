@@ -209,6 +209,9 @@ enum StringCommands {
         if case .set(let expiryMs) = change, expiryMs <= input.ttlClockMs {
             return Outcome(old ?? .ok, options.isBlind || input.exists ? .delete : nil)
         }
+        if case .ifAbsent = options.condition {
+            return Outcome(old ?? .ok, .create(value, deadline: change))
+        }
         return Outcome(old ?? .ok, .assign(value, deadline: change))
     }
 
@@ -289,7 +292,7 @@ enum StringCommands {
         ) { input throws(CommandFailure) in
             try input.checkSize(value.count)
             guard !input.exists else { return Outcome(.integer(0)) }
-            return Outcome(.integer(1), .assign(value, deadline: .remove))
+            return Outcome(.integer(1), .create(value, deadline: .remove))
         }
     }
 }

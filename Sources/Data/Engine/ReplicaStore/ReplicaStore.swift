@@ -149,7 +149,7 @@ struct ReplicaStore: Sendable {
                 (cache[handle].object, precomputed) = write
                 break
             }
-            if injected(.setCoversNothing), case .assign(let value, _) = plain {
+            if injected(.setCoversNothing), case .assign(let value, _, _) = plain {
                 cache[handle].object.write(value, seen: Sighting(), dot: dot, stamp: stamp)
                 break
             }

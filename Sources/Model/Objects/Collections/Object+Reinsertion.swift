@@ -30,6 +30,7 @@ extension Object {
             collections?.tables.contains { $0.type == .list || $0.type == .sortedSet } == true
         // A reinsertion replaces a vacated collection.
         if case .replace = mutation { return isQueue }
+        if case .assign = mutation { return isQueue || isVacated }
         return mutation.isOverwrite && (isQueue || isVacated)
     }
 

@@ -125,7 +125,7 @@ final class OrderChecker: Checker {
 
     private static func apply(_ mutation: Mutation, to current: StringView?) -> StringView? {
         switch mutation {
-        case .assign(let bytes, let change):
+        case .assign(let bytes, let change, _):
             StringView(bytes: bytes, deadlineMs: deadline(change, current?.deadlineMs))
         case .setDeadline(let change):
             current.map {
