@@ -74,7 +74,9 @@ extension BackupRun {
             transport.pause(ms: Self.retryMs, [])
             return try prepare(nil, attempt: attempt + 1)
         }
-        let usable = zip(nodes, reports).filter { $1["cause"] != "unverified" }
+        let usable = zip(nodes, reports).filter {
+            $1["cause"] != "unverified" && $1["cause"] != "disk_stalled"
+        }
         try Self.require(usable.isEmpty ? reports : usable.map(\.1))
         nodes = usable.map(\.0)
         return name

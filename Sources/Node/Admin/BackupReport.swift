@@ -17,6 +17,7 @@ public struct BackupReport: Sendable, Equatable {
         case nameTaken = "name_taken"
         case topologyChanged = "topology_changed"
         case unverified
+        case diskStalled = "disk_stalled"
     }
 
     /// A backup in the folder.

@@ -14,6 +14,8 @@ extension Governance {
             cluster[index].process?.detectorEpoch = topology.epoch
             detect(.members(of: topology, seenBy: process.detector.node), at: index)
         }
+        let isStalled = process.shards.indices.contains { process.shards[$0].plane.isDiskStalled }
+        detect(.stalled(isStalled), at: index)
         detect(.ticked, at: index)
     }
 

@@ -7,6 +7,7 @@ import os
 import random
 import re
 import shutil
+import subprocess
 import tempfile
 import time
 import unittest
@@ -142,6 +143,22 @@ class Backups(unittest.TestCase):
         nodes[1].kill()
         self.expect_failure("no majority", nodes[0], "backup", self.url)
         bank.check(self.restored(), promised)
+
+    def test_a_member_whose_disk_hangs_is_left_out(self):
+        library, flag = self.folder / "hung_disk.so", self.folder / "hung"
+        source = Path(__file__).with_name("hung_disk.c")
+        subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
+        nodes = [self.node() for _ in range(3)]
+        nodes[2].variables = {"LD_PRELOAD": str(library), "HUNG_WHILE": str(flag)}
+        form_cluster(nodes, BINARIES, self.settings)
+        wait_for("moves to end", lambda: not nodes[0].get("/v1/transfers")["moving"])
+        flag.touch()
+        nodes[0].call("SET", "key", "value")
+        self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
+        self.assertIn("the disk is stalled", nodes[2].request("GET", "/ready")[2])
+        flag.unlink()
+        nodes[2].wait_until_ready()
+        self.assertEqual(self.restored().call("GET", "key"), b"value")
 
     def test_members_of_a_paused_plan_serve(self):
         nodes = self.cluster(3, {"rebalance": "manual"})

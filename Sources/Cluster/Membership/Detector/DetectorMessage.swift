@@ -51,7 +51,7 @@ public struct DetectorMessage: Sendable, Equatable {
     public var body: Body
     /// The sender's own.
     public var incarnation: UInt64
-    /// The sender runs, and some of its shards do not.
+    /// The sender runs, but its disk or some of its shards are stalled.
     public var isStalled: Bool
     /// News to pass on, the most important first.
     public var rumours: [Rumour]

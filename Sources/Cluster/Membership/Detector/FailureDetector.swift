@@ -44,7 +44,7 @@ public struct FailureDetector: Sendable {
         case linkClosed(NodeNumber)
         /// A request to the node was not answered in time. Never more than a reason to look.
         case peerTimedOut(NodeNumber)
-        /// Whether some of this node's shards stand still.
+        /// Whether this node's disk or some of its shards are stalled.
         case stalled(Bool)
         /// An admin asks whom the members see; `viewed` tells.
         case viewsWanted(UInt64)
@@ -71,7 +71,7 @@ public struct FailureDetector: Sendable {
         var incarnation: UInt64 = 0
         /// Probes in a row that reached it only through others.
         var detours = 0
-        /// By its own words, shards of it stand still.
+        /// It has reported a stall of its disk or of shards.
         var isStalled = false
         /// What the data planes were told last.
         var judged = Liveness.alive

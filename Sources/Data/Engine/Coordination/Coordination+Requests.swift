@@ -141,7 +141,7 @@ extension Coordination {
             // A load is never given up early: the response tells the peer that the disk works.
             serve(
                 .check(link, id: id, fingerprint: check.fingerprint), id: id, key, check.header,
-                UInt32(StalledPeers.excludedNsMax / 1_000_000), link: link, &store, &context)
+                StalledPeers.requestTimeoutMs, link: link, &store, &context)
         }
     }
 

@@ -283,7 +283,7 @@ struct Coordination: Sendable {
         wakeIfGateIsOpen(&context)
         reviewOwnWrites(&store, &context)
         replies.failedWrites.tick(nowNs: context.now.monotonicNs)
-        stalledPeers.tick(nowNs: context.now.monotonicNs)
+        if !stalledPeers.isEmpty { stalledPeers.tick(&context) }
         tickRegions(&context)
         precomputations.tick(&replies, &context)
         storePrecomputed(&store, &context)

@@ -24,6 +24,8 @@ extension DataPlane {
 
     public var epoch: UInt64 { context.routing.epoch }
 
+    public var isDiskStalled: Bool { context.disk.isStalled }
+
     public func canReach(_ node: NodeNumber) -> Bool { context.routing.canReach(node) }
 
     /// Whether the topology epoch is confirmed, so that commands may run.

@@ -164,6 +164,7 @@ public struct DataPlane: Sendable {
         context.pacer.tick(nowNs: nowNs)
         context.work.tick(nowNs: nowNs)
         context.replySources.tick(nowNs: nowNs)
+        context.watchDisk()
         maintenance.beginTick(&store, &context)
         coordination.tick(&store, &context)
         for one in early.take(until: nowNs) {

@@ -10,6 +10,9 @@ enum FlightKind: UInt64, Sendable {
     case validation = 5
 
     init?(of id: UInt64) { self.init(rawValue: id >> 32 & 15) }
+
+    /// An ID that no `FlightTable` holds, so that its response is dropped like a late one.
+    func unusedID(_ serial: UInt64) -> UInt64 { serial << 36 | rawValue << 32 | 0x7FFF_FFFF }
 }
 
 /// What a `FlightTable` holds.

@@ -30,6 +30,7 @@ struct ShardContext: Sendable {
     var isSpaceLow = false
     /// No batch is written, so whatever waits for one would time out.
     var isSpaceExhausted = false
+    var disk = DiskWatch()
     var fullPeers = FullPeers()
     var feed = FeedInterest.none
     /// See `noteRead`.
@@ -158,6 +159,7 @@ struct ShardContext: Sendable {
 
     /// Requests an fsync, unless every batch gets one anyway.
     mutating func syncSoon() {
+        disk.awaitedSync = batches.last
         if !settings.acknowledgesDurable { effects.append(.requestSync) }
     }
 

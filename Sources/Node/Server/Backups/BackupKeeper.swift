@@ -50,6 +50,8 @@ final class BackupKeeper: Sendable {
     let history: BackupHistory
     let state: Mutex<State>
     private let thread = WorkerPool(name: "backup", threads: 1, queueMax: 1, isBackground: true)
+    /// RocksDB's flush cannot be cancelled, so tasks wait for it here.
+    let flusher = WorkerPool(name: "backup-flush", threads: 1, queueMax: 2)
 
     init(_ services: NodeServices, node: Int) {
         (self.services, self.node, history) = (services, node, BackupHistory(services))
@@ -141,6 +143,7 @@ final class BackupKeeper: Sendable {
         }
         // Who only reads a backup does not touch the storage, and ends with the process.
         if report.state == .copying { thread.shutdown() }
+        flusher.shutdown()
     }
 
     // MARK: Pinned files

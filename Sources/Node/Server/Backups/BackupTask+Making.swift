@@ -14,6 +14,8 @@ extension BackupTask {
     /// The pauses between them add up to 16 s, which outlasts a script and a failover.
     private static let cutsMax = 10
     private static let cutTimeoutMs: UInt64 = 10_000
+    /// Without writes, nothing else shows that the disk hangs.
+    private static let flushNsMax: UInt64 = 120_000_000_000
 
     private func refusal(_ reason: String, _ cause: BackupReport.Cause) -> StorageError {
         report { $0.cause = cause }
@@ -30,8 +32,24 @@ extension BackupTask {
             throw refusal("\(folder.title) already has a backup '\(name)'", .nameTaken)
         }
         try noteCopied(0, isCopied: false)
-        // Later backups share an SST file, but would copy the WAL's contents again.
-        try services.database.flush()
+        try flush()
+    }
+
+    /// Later backups share an SST file, but would copy the WAL's contents again.
+    private func flush() throws(StorageError) {
+        let (latch, services) = (Latch<Result<Void, StorageError>>(), services)
+        let deadlineNs = SystemClock.monotonicNs() + Self.flushNsMax
+        let isQueued = keeper.flusher.submit {
+            latch.open(Result { () throws(StorageError) in try services.database.flush() })
+        }
+        while isQueued, !services.reachability.current.isDiskStalled,
+            SystemClock.monotonicNs() < deadlineNs
+        {
+            let result = latch.wait(timeoutMs: 100)
+            try pause(ns: 0)
+            if let result { return try result.get() }
+        }
+        throw refusal("this node's disk is stalled", .diskStalled)
     }
 
     func cut(_ members: [Int], in region: String?) throws(StorageError) {

@@ -13,7 +13,7 @@ internal import MartletSettings
 ///
 /// Beside the control plane and not inside it: what that says waits for the disk, and a node whose
 /// disk is slow or full must not look dead. An answer therefore means that the node's first loop
-/// runs; that another one does not is told in the answers (`isStalled`).
+/// runs; the answers report a stall of another loop or of the disk (`isStalled`).
 ///
 /// Confined to its loop.
 final class DetectorShell {
@@ -85,7 +85,7 @@ final class DetectorShell {
         guard nowNs >= nextLookNs else { return }
         nextLookNs = nowNs + Self.lookPeriodNs
         let silentNs = services.reachability.longestSilenceNs(nowNs: nowNs)
-        apply(.stalled(silentNs > Self.silenceNsMax))
+        apply(.stalled(silentNs > Self.silenceNsMax || services.reachability.current.isDiskStalled))
     }
 
     private func learnMembers() {

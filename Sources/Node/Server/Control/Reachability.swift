@@ -24,11 +24,13 @@ final class Reachability: Sendable {
         var uninformedNs: UInt64?
         /// Ascending.
         var connected: [NodeNumber]
+        var isDiskStalled = false
     }
 
     struct State: Sendable {
         /// Nil for loops that have not begun to serve.
         var loops: [Loop?]
+        var isDiskStalled: Bool { loops.contains { $0?.isDiskStalled == true } }
         var topology: Topology
         var moves = MoveMeter()
         /// What members report as holding the plan back.
@@ -88,7 +90,8 @@ final class Reachability: Sendable {
 
     /// Takes note of what the loop of shard `index` tells, and returns what that changes.
     func note(
-        _ index: Int, connected: [NodeNumber], isInformed: Bool = true, _ topology: Topology,
+        _ index: Int, connected: [NodeNumber], isInformed: Bool = true, isDiskStalled: Bool = false,
+        _ topology: Topology,
         nowNs: UInt64
     ) -> Change {
         state.withLock { state in
@@ -96,7 +99,9 @@ final class Reachability: Sendable {
             // In a list of its own: others may still read the one that they were given. Counting
             // references orders that as well, but ThreadSanitizer does not see it.
             var loops = state.loops
-            loops[index] = Loop(heardNs: nowNs, uninformedNs: uninformedNs, connected: connected)
+            loops[index] = Loop(
+                heardNs: nowNs, uninformedNs: uninformedNs, connected: connected,
+                isDiskStalled: isDiskStalled)
             state.loops = loops
             if topology.epoch > state.topology.epoch { state.topology = topology }
             state.moves.note(state.topology, nowNs: nowNs)

@@ -86,6 +86,7 @@ struct Readiness {
                 + "'disk-floor' is lowered with 'martletctl config set'"
         case .ample: break
         }
+        guard !state.isDiskStalled else { return "the disk is stalled: writes do not complete" }
         guard undecided == 0 else { return Self.undecidedReason }
         guard gaps == 0 else { return Self.unverified(gaps, state, as: node) }
         guard state.damageNs != nil else { return nil }

@@ -287,7 +287,7 @@ extension Coordination {
         for place in 0..<round.replicas.holders
         where silent.contains(place) && place != round.replicas.own {
             let node = round.replicas.nodes[place]
-            stalledPeers.add(node, owing: id, nowNs: context.now.monotonicNs)
+            stalledPeers.add(node, owing: id, on: round.key, nowNs: context.now.monotonicNs)
             context.noteTimeout(of: node)
             if round.locks.arbiters.contains(place) { hasLostArbiter = true }
         }
@@ -379,7 +379,7 @@ extension Coordination {
         }
         let waitNs = context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
         if context.routing.canReach(node), nowNs >= (arrivals.min() ?? nowNs) + waitNs {
-            stalledPeers.add(node, owing: id, nowNs: nowNs)
+            stalledPeers.add(node, owing: id, on: round.key, nowNs: nowNs)
         }
         return true
     }

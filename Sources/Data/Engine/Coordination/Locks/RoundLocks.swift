@@ -82,28 +82,3 @@ struct RoundLocks: Sendable {
         return (awaited.subtracting(deferred), deferred.intersection(awaited))
     }
 }
-
-/// Peers that have let a request wait for too long. Commands neither lock nor wait for them until
-/// that request is answered, so a hung node or disk delays each coordinator once.
-struct StalledPeers: Sendable {
-    /// In case the response is lost.
-    static let excludedNsMax: UInt64 = 10_000_000_000
-
-    private var peers: [(node: NodeNumber, request: UInt64, untilNs: UInt64)] = []
-
-    @inline(__always) var isEmpty: Bool { peers.isEmpty }
-
-    func contains(_ node: NodeNumber) -> Bool { peers.contains { $0.node == node } }
-
-    mutating func add(_ node: NodeNumber, owing request: UInt64, nowNs: UInt64) {
-        if !contains(node) { peers.append((node, request, nowNs + Self.excludedNsMax)) }
-    }
-
-    mutating func noteResponse(to request: UInt64?, from node: NodeNumber) {
-        peers.removeAll { $0.node == node && $0.request == request }
-    }
-
-    mutating func remove(_ node: NodeNumber) { peers.removeAll { $0.node == node } }
-
-    mutating func tick(nowNs: UInt64) { peers.removeAll { $0.untilNs <= nowNs } }
-}

@@ -112,8 +112,10 @@ extension PartitionLogs {
         _ context: inout ShardContext
     ) -> Bool {
         guard replicas.isServedHere, conditions.isClockSound else { return false }
-        // Its messages would wait for space, and the others are a majority without it.
-        if context.isSpaceExhausted, replicas.primaries > 2 { return false }
+        // Its messages would wait for the disk, and the others are a majority without it.
+        if context.isSpaceExhausted || context.disk.isStalled, replicas.primaries > 2 {
+            return false
+        }
         if let isReachable = all[partition.index].leader?.quorum.isReachable(context.routing) {
             return isReachable
         }

@@ -137,7 +137,7 @@ extension PartitionLogs {
             dueNs = heard.atNs + (isLive ? Self.silenceNs : 0) + UInt64(place) * Self.silenceStepNs
         }
         guard nowNs >= dueNs, campaigns > 0, !conditions.isLeaving, !context.isSpaceExhausted,
-            !all[index].avoids(context.routing.node, nowNs: nowNs)
+            !context.disk.isStalled, !all[index].avoids(context.routing.node, nowNs: nowNs)
         else { return true }
         if campaign(for: partition, &queues, &store, &context) {
             campaigns -= 1

@@ -218,6 +218,7 @@ extension Coordination {
                 lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
                     != nil
             {
+                _ = stalledPeers.probe(for: round, &context)
                 return backOff(id, &store, &context)
             }
             for node in round.awaitedNodes { context.noteTimeout(of: node) }
@@ -233,8 +234,11 @@ extension Coordination {
                 lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
                     != nil
             {
-                // The transactions are queued behind this round, and would wait for it in turn.
-                guard round.locks.isAwaitingArbiter else { return backOff(id, &store, &context) }
+                let isStalled = stalledPeers.probe(for: round, &context)
+                // With the arbiter's lock, this round is what the transactions wait for.
+                guard round.locks.isAwaitingArbiter, !isStalled else {
+                    return backOff(id, &store, &context)
+                }
                 dueNs = nowNs + Self.claimCheckNs
             }
             reads.deadlines.schedule(id, atNs: min(dueNs, round.deadlineNs), nowNs: nowNs)

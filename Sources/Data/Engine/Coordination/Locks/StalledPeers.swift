@@ -1,0 +1,87 @@
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRecords
+internal import MartletReplication
+
+/// Peers that have let a request wait for too long. Commands neither lock nor wait for them until
+/// they respond, so a hung node or disk delays each coordinator once.
+///
+/// A lock request may rightly wait for a transaction. A *probe* tells that from a stall: it is a
+/// plain read of the key, which waits for the same disk but for no lock.
+struct StalledPeers: Sendable {
+    private struct Peer: Sendable {
+        let node: NodeNumber
+        let key: ObjectKey
+        /// The request whose response ends the entry.
+        var request: UInt64
+        /// When the first probe times out, or the next is sent.
+        var dueNs: UInt64
+        var isStalled: Bool
+    }
+
+    /// How long a replica keeps a lock request or a probe that waits for its disk.
+    static let requestTimeoutMs: UInt32 = 10_000
+    /// In case a response is lost. Shorter than that timeout, whose refusal would end the stall.
+    private static let probePeriodNs: UInt64 = 5_000_000_000
+
+    private var peers: [Peer] = []
+    private var probeCount: UInt64 = 0
+
+    @inline(__always) var isEmpty: Bool { peers.isEmpty }
+
+    func contains(_ node: NodeNumber) -> Bool { peers.contains { $0.node == node && $0.isStalled } }
+
+    mutating func add(_ node: NodeNumber, owing request: UInt64, on key: ObjectKey, nowNs: UInt64) {
+        guard !contains(node) else { return }
+        remove(node)
+        let dueNs = nowNs + Self.probePeriodNs
+        peers.append(Peer(node: node, key: key, request: request, dueNs: dueNs, isStalled: true))
+    }
+
+    /// Probes the replicas whose locks the round awaits. Returns whether one of them is stalled.
+    mutating func probe(for round: ReadRound, _ context: inout ShardContext) -> Bool {
+        let silent = round.locks.awaited.subtracting(round.locks.deferred)
+        let nodes = (0..<round.replicas.holders)
+            .filter { silent.contains($0) && $0 != round.replicas.own }
+            .map { round.replicas.nodes[$0] }
+        let dueNs =
+            context.now.monotonicNs + context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
+        for node in nodes where !peers.contains(where: { $0.node == node }) {
+            let id = sendProbe(to: node, round.key, fingerprint: round.fingerprint, &context)
+            peers.append(
+                Peer(node: node, key: round.key, request: id, dueNs: dueNs, isStalled: false))
+        }
+        return nodes.contains(where: contains)
+    }
+
+    mutating func noteResponse(to request: UInt64?, from node: NodeNumber) {
+        peers.removeAll { $0.node == node && $0.request == request }
+    }
+
+    mutating func remove(_ node: NodeNumber) { peers.removeAll { $0.node == node } }
+
+    mutating func tick(_ context: inout ShardContext) {
+        let nowNs = context.now.monotonicNs
+        peers.removeAll { $0.dueNs <= nowNs && !context.routing.canReach($0.node) }
+        for (index, peer) in peers.enumerated() where peer.dueNs <= nowNs {
+            if peer.isStalled {
+                peers[index].request = sendProbe(to: peer.node, peer.key, fingerprint: 0, &context)
+            } else {
+                context.counters.lockTimeouts += 1
+                context.noteTimeout(of: peer.node)
+            }
+            (peers[index].isStalled, peers[index].dueNs) = (true, nowNs + Self.probePeriodNs)
+        }
+    }
+
+    private mutating func sendProbe(
+        to node: NodeNumber, _ key: ObjectKey, fingerprint: UInt64, _ context: inout ShardContext
+    ) -> UInt64 {
+        probeCount += 1
+        let id = FlightKind.read.unusedID(probeCount)
+        let check = PeerMessage.check(
+            id: id, key: PeerKey(key), fingerprint: fingerprint, patienceMs: Self.requestTimeoutMs)
+        context.send(check, to: node, about: context.routing.replicas(of: key))
+        return id
+    }
+}
