@@ -151,7 +151,8 @@ struct DroppedValues: MaintenanceJob {
             return ready.append(Search(value: search.value, tried: search.tried + [node]))
         }
         // If more values are missing, the store reports the key again.
-        let refusal = store.merge(Delta(head: own, headRecord: nil), into: handle, .pushed, &context)
+        let refusal = store.merge(
+            Delta(head: own, headRecord: nil), into: handle, .pushed, &context)
         if refusal == nil { end(search) } else { postpone(search, &context) }
     }
 
