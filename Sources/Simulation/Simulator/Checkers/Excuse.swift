@@ -43,6 +43,7 @@ enum Excuse: String, CaseIterable {
     case partitionMoved = "partition moved"
     case partitionReceived = "partition received"
     case hintNotStored = "exit before hints were stored"
+    case replicaAdded = "replica added after a write"
     case notRepaired = "neither read nor compared"
     case staleTree = "Merkle tree of a corrupt record"
     case wrongClocks = "no majority of correct clocks"
@@ -189,6 +190,8 @@ enum Excuse: String, CaseIterable {
             )
         case .hintNotStored:
             (Self.limits, "A coordinator that exits can forget which replicas missed a write.")
+        case .replicaAdded:
+            (Self.limits, "A write has hints only for the replicas that its key had then.")
         case .notRepaired:
             (Self.limits, "Without anti-entropy, only keys that are read at `ALL` must converge.")
         case .staleTree:

@@ -25,13 +25,20 @@ final class HandoffChecker: Checker {
                     continue
                 }
                 let dots = scene.cluster.ledger.dots(of: value, key)
-                cases += 1
-                let isEverywhere = contexts.allSatisfy { context in
-                    dots.contains { context.contains($0) }
+                let missing = contexts.count { context in !dots.contains { context.contains($0) } }
+                if missing > 0, missing <= replicasAdded(since: write, scene) {
+                    scene.excuse(self, .replicaAdded)
+                    continue
                 }
-                if !isEverywhere { scene.fail(self, "\(write.text) has not reached all replicas") }
+                cases += 1
+                if missing > 0 { scene.fail(self, "\(write.text) has not reached all replicas") }
             }
         }
+    }
+
+    private func replicasAdded(since write: History.Operation, _ scene: Scene) -> Int {
+        let counts = scene.cluster.reigns.replicaCounts(of: write.key, since: write)
+        return counts.upperBound - counts.lowerBound
     }
 
     private func excuse(for write: History.Operation, _ scene: Scene) -> Excuse? {
