@@ -38,7 +38,7 @@ final class HandoffChecker: Checker {
 
     private func replicasAdded(since write: History.Operation, _ scene: Scene) -> Int {
         let counts = scene.cluster.reigns.replicaCounts(of: write.key, since: write)
-        return counts.upperBound - counts.lowerBound
+        return min(counts.upperBound, scene.replicas(of: write.key).count) - counts.lowerBound
     }
 
     private func excuse(for write: History.Operation, _ scene: Scene) -> Excuse? {
