@@ -16,6 +16,14 @@ public enum InjectedBug: CaseIterable, Sendable {
     case answersBeforeQuorum
     /// A fallback counts for pw.
     case countsFallbacksForPw
+    /// A coordinator that is catching up counts the other primaries as failed, and asks fallbacks.
+    case fallbacksReplaceLivePrimaries
+    /// A fallback completes the quorum of a global key.
+    case globalKeysFallBack
+    /// A pop is stored although its quorum needs a replica that is still copying the collection.
+    case writesBesideLaggingReplica
+    /// A locking round relies on the copy of an arbiter that has missed the last write.
+    case trustsLaggingArbiter
     /// A hint is deleted when it is sent, not when it is acknowledged.
     case dropsHintsEarly
     /// Delivery deletes a hint that has changed since it was sent.

@@ -20,6 +20,9 @@ public struct MoveObstacle: Hashable, Sendable {
         case hints = 8
         /// It has used up its reserve too. Sent beside `diskFloor`, from feature level 4 on.
         case diskExhausted = 9
+        /// It may lack writes that its peers have. That holds no plan back: it is announced so that
+        /// the others prefer fitter replicas.
+        case catchingUp = 10
     }
 
     public let cause: Cause

@@ -13,8 +13,8 @@ public enum EngineOperation: Sendable, Equatable {
     /// For `WATCH`: a number that changes with every write to the key.
     case version
     case idleTime
-    /// Deletes a key of a cache, if it still has this fingerprint.
-    case evict(version: UInt64)
+    /// Deletes a key of a cache, if it still has this fingerprint; with nil, whatever it has.
+    case evict(version: UInt64?)
     /// `FENCE`: the key's fencing token, if it has this value.
     indirect case fencingToken(ifEqual: [UInt8]?)
     /// The commands between `MULTI` and `EXEC`.
@@ -26,7 +26,7 @@ public enum EngineOperation: Sendable, Equatable {
 
 extension Operation {
     /// Only a key's home runs it. It is never forwarded, and so is not in the command table.
-    public static func evict(version: UInt64) -> Operation {
+    public static func evict(version: UInt64?) -> Operation {
         let body = KeyOperation(
             engine: .evict(version: version), .readModifyWrite, workload: .constant,
             traits: .noAccess)

@@ -30,6 +30,8 @@ public struct StatusReport: Sendable {
         /// It is yet to get its share.
         public var isJoining: Bool
         public var site = Site()
+        /// `serving`, `catching_up`, `no_space`, `stalled` or `unreachable`.
+        public var fitness = "serving"
 
         public init(
             id: String, number: Int, clientAddress: String, peerAddress: String,
@@ -195,7 +197,7 @@ public struct StatusReport: Sendable {
     ///      "members": [{"id", "number", "client_address", "peer_address", "admin_address",
     ///                   "zone", "weight", "reachable", "liveness", "leaving", "self", "vnodes",
     ///                   "vnodes_wanted", "first_places", "share", "joining", "region",
-    ///                   "witness"}],
+    ///                   "witness", "fitness"}],
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
     ///      "waits": [`WaitReport`], "load": …, "logs": `LogsReport` or null,
     ///      "bounds": [`BoundReport`], "regions": `RegionReport` or null}
@@ -261,6 +263,7 @@ public struct StatusReport: Sendable {
                         "share": .number(Double(member.vnodes) / Double(max(1, vnodes))),
                         "region": .string(member.site.region),
                         "witness": .bool(member.site.isWitness),
+                        "fitness": .string(member.fitness),
                     ]
                 }),
             "views": .array(views.map(\.json)),

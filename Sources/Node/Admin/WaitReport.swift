@@ -170,7 +170,7 @@ extension WaitReport {
                 "has not acknowledged the current step: it is stalled, or is reading data of which "
                     + "it has the last copy",
                 "check its log, and restart it if it is stalled" + abort)
-        case .comparing:
+        case .comparing, .catchingUp:
             report(
                 .comparing, "is comparing partitions with their other replicas",
                 "'martletctl repair' there shows progress; if there is none, look for corrupt "

@@ -96,7 +96,10 @@ extension Cluster {
         scans.takeCensus(of: index)
         mix(UInt64(index))
         observer?(.started(node: index))
-        for other in nodes.indices.map({ $0 + 1 }) { mail.open(index, other) }
+        for other in nodes.indices.map({ $0 + 1 }) {
+            if other != index, !mail.areConnected(index, other) { mail.refuse(index, other) }
+            mail.open(index, other)
+        }
     }
 
     /// Tells each shard what the disk has for it.
@@ -133,6 +136,20 @@ extension Cluster {
                 .spaceChanged(isLow: isLow, isExhausted: isLow && index % 2 == 1), to: index,
                 shard: shard)
             if options.announcesSpace { post(.fullPeersChanged(peers), to: index, shard: shard) }
+        }
+    }
+
+    /// Tells all nodes who is catching up, if that has changed for this one.
+    func announceCatchUp(of index: Int) {
+        guard options.comparesTrees, let process = self[index].process else { return }
+        let isCatchingUp = process.shards.contains { $0.plane.readCatchUp().isCatchingUp }
+        guard exchange(&process.isCatchingUp, with: isCatchingUp) != isCatchingUp else { return }
+        trace.note(.control, self[index].name, isCatchingUp ? "is catching up" : "has caught up")
+        let all = nodes.filter { $0.process?.isCatchingUp == true }.map(\.number)
+        for node in nodes {
+            for shard in 0..<shardCount(node.index) {
+                post(.catchingUpChanged(all), to: node.index, shard: shard)
+            }
         }
     }
 
@@ -291,6 +308,7 @@ extension Cluster {
         if self[index].process?.raising != nil, random.oneIn(2) { governance.finishRaising(index) }
         for host in self[index].process?.sessions.hosts ?? [] { host.breakConnections() }
         self[index].process = nil
+        absences.noteEnd(of: index, atNs: timeNs)
         self[index].fuse = nil
         self[index].stall = nil
         self[index].traps = []
@@ -360,6 +378,7 @@ extension ClusterOptions.Bounds {
             settings.pageLimits.residentSizeMax = inlineCells << 11
             settings.pageLimits.stepSize = inlineCells << 6
         }
+        if let bytes = stepBytes { settings.pageLimits.stepSize = bytes }
         if let bytes = recordBytes { settings.recordSizeMax = bytes }
         if let bytes = loopBytes { settings.loopSizeMax = bytes }
         if let count = endings { settings.endingsMax = count }

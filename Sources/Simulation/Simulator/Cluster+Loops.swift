@@ -100,6 +100,17 @@ extension Cluster {
         }
     }
 
+    /// A disk that has hung completes what it was given.
+    func releaseDisk(_ index: Int) {
+        guard exchange(&self[index].isDiskHeld, with: false), let process = self[index].process
+        else { return }
+        for shard in process.shards.indices {
+            process.shards[shard].isWritingLate = true
+            plan(.writtenLate(LoopID(node: index, life: self[index].life, shard: shard)))
+        }
+        syncIfWanted(process, index)
+    }
+
     /// Writes the batches that wait for the test, as a pass does at its end.
     func writeBatches(_ index: Int) {
         while let process = self[index].process, let batch = process.unwritten.first {

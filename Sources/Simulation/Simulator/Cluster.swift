@@ -57,7 +57,7 @@ final class Cluster {
     }
 
     /// A shard's loop in one life of its node.
-    struct LoopID {
+    struct LoopID: Equatable {
         var node: Int
         var life: Int
         var shard: Int
@@ -90,6 +90,7 @@ final class Cluster {
     var ledger = DotLedger()
     var agreement = Agreement()
     var talk = Talk()
+    var absences = Absences()
     /// Who waits for a reply besides its client. Looked up and never iterated.
     var listeners: [UInt64: (Reply) -> Void] = [:]
     /// What admins were told, by their tokens.

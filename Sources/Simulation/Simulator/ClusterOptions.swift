@@ -97,6 +97,8 @@ struct ClusterOptions {
         var inlineCells: Int?
         /// Of the elements that a loop processes without a worker.
         var loopBytes: Int?
+        /// Of one step in which a collection is copied.
+        var stepBytes: Int?
         /// Of one write's record.
         var recordBytes: Int?
         /// Of a bulk command that is atomic.

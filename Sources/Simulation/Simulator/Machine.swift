@@ -47,6 +47,8 @@ final class Machine {
     var isDiskHeld = false
     /// How many times as long as others its disk takes.
     var diskSlowness = 1
+    /// How long each of its requests for a collection's cells is held back, in ms.
+    var fetchDelayMs: UInt64 = 0
     /// How long each pass of its loops takes at least, in ms: others use the machine's processors.
     var passMsMin = 0
     /// The process stands still (SIGSTOP); what should have happened to it waits.
@@ -142,6 +144,8 @@ final class Process {
     /// Nil until a job needs it.
     var jobs: NodeJobs?
     let sessions = NodeSessions()
+    /// As it has announced to the other nodes.
+    var isCatchingUp = false
 
     /// One data plane and its loop.
     final class Shard {

@@ -235,7 +235,9 @@ struct Mail {
     // MARK: Connections
 
     /// Tells both sides that they cannot reach each other any more.
-    func close(_ one: Int, _ other: Int) {
+    ///
+    /// - Parameter refuses: whether their next attempts to connect are rejected, or get no answer.
+    func close(_ one: Int, _ other: Int, refuses: Bool = true) {
         for (index, peer) in [(one, other), (other, one)] {
             let number = cluster[peer].number
             for shard in 0..<cluster.shardCount(index) {
@@ -244,12 +246,22 @@ struct Mail {
             cluster.governance.detect(.linkClosed(number), at: index)
             cluster[index].process?.book.lost(number)
         }
+        if refuses { refuse(one, other) }
     }
 
-    func cut(_ one: Int, _ other: Int) {
+    /// Each side's attempt to connect to the other is rejected.
+    func refuse(_ one: Int, _ other: Int) {
+        for (index, peer) in [(one, other), (other, one)] {
+            for shard in 0..<cluster.shardCount(index) {
+                cluster.post(.connectionRefused(cluster[peer].number), to: index, shard: shard)
+            }
+        }
+    }
+
+    func cut(_ one: Int, _ other: Int, refuses: Bool = true) {
         guard !cluster.network.isCut(one, other) else { return }
         cluster.network.cut(one, other)
-        close(one, other)
+        close(one, other, refuses: refuses)
     }
 
     func heal(_ one: Int, _ other: Int) {
@@ -262,7 +274,7 @@ struct Mail {
     func reconnect(_ one: Int, _ other: Int) {
         guard areConnected(one, other) else { return }
         cluster.network.breakConnections(one, other)
-        close(one, other)
+        close(one, other, refuses: false)
         open(one, other)
     }
 }

@@ -78,6 +78,11 @@ extension NodeLoop {
     func leave(_ effect: ShardEffect) {
         switch effect {
         case .reply(let origin, let reply, _): deliver(reply, to: origin)
+        case .send(let node, .cellsWanted(let id, let key, let query), let view, _)
+        where cluster[index].fetchDelayMs > 0:
+            later(inNs: cluster[index].fetchDelayMs * 1_000_000) {
+                $0.send(.cellsWanted(id: id, key: key, query: query), to: node, by: view)
+            }
         case .send(let node, let message, let view, _):
             if case .handoff(let id, let entries) = message, MaintenanceStatus.isRepair(handoff: id)
             {
@@ -87,11 +92,7 @@ extension NodeLoop {
                         .repairSent(node: index, to: target, key, record: entry.record))
                 }
             }
-            if !cluster.mail.send(
-                message, by: view, from: index, shard: shard, to: Int(node.rawValue))
-            {
-                refuse(message, of: node)
-            }
+            send(message, to: node, by: view)
         case .answer(let link, let message, _):
             let connection = Connection(link)
             let loop = cluster.mail.acceptingLoop(of: connection, at: index)
@@ -125,10 +126,19 @@ extension NodeLoop {
         }
     }
 
+    private func send(_ message: PeerMessage, to node: NodeNumber, by view: PlacementView?) {
+        if !cluster.mail.send(message, by: view, from: index, shard: shard, to: Int(node.rawValue))
+        {
+            refuse(message, of: node)
+        }
+    }
+
     /// When a worker has come to it; never if the process ends before.
-    private func later(_ work: @escaping (NodeLoop) -> Void) {
-        let delayNs = cluster.random.durationNs(
-            upToMs: cluster.weather.syncMs * cluster[index].diskSlowness)
+    private func later(inNs ns: UInt64? = nil, _ work: @escaping (NodeLoop) -> Void) {
+        let delayNs =
+            ns
+            ?? cluster.random.durationNs(
+                upToMs: cluster.weather.syncMs * cluster[index].diskSlowness)
         cluster.plan(
             .due(place) { [unowned cluster, unowned process, unowned state, index, shard] in
                 work(

@@ -136,6 +136,7 @@ struct NodeLoop {
         case .ticked:
             state.work.prepend(.expireReplies)
             sessions.ticked()
+            if shard == 0 { cluster.announceCatchUp(of: index) }
         case .linkOpened: sessions.desk.linkOpened()
         case .linkClosed(let node): sessions.desk.linkClosed(to: node)
         default: break
@@ -200,6 +201,7 @@ struct NodeLoop {
             }
             cluster.follow(topology, index, shard)
         }
+        cluster.absences.note(event, at: place, atNs: cluster.timeNs)
         // A command that was handed over goes by the time at which it is looked at.
         var isForward = false
         if case .received(.forward, _, _, _) = event { isForward = true }

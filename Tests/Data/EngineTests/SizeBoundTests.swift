@@ -85,6 +85,54 @@ import Testing
         #expect(try test.ask("SET c:1 \(Self.value)").errorLine?.code == "OOM")
     }
 
+    @Test func `a write is refused by the size of its result`() throws {
+        bound(2000)
+        try test.ask("SET big \(String(repeating: "v", count: 3000))")
+        for text in ["SETRANGE c:1 3000 x", "SETBIT c:1 30000 1", "COPY big c:1"] {
+            #expect(try test.ask(text).errorLine?.code == "OOM", "\(text)")
+        }
+        let push = "RPUSH c:list \(Self.value)"
+        let replies = try test.replies(
+            test.send(repeatElement(push, count: 30).joined(separator: ";")))
+        #expect(replies.first == .integer(1) && replies.last?.errorLine?.code == "OOM")
+        #expect(try (1500...2000).contains(size()))
+        // Large arguments that leave a small result.
+        #expect(try test.ask("SADD c:set" + String(repeating: " a", count: 3000)) == .integer(1))
+    }
+
+    @Test func `a cache makes room although all its keys stay in use`() throws {
+        bound(100_000)
+        let push = repeatElement(Self.value, count: 20).joined(separator: " ")
+        try test.ask("RPUSH c:a \(push); RPUSH c:b \(push); RPUSH c:c \(push)")
+        test.cluster.governance.propose(
+            .setBound(.init(Self.cache, sizeMax: 4000, evicts: true)), at: 1)
+        for _ in 0..<100 {
+            for key in ["c:a", "c:b", "c:c"] {
+                try test.ask("LMOVE \(key) \(key) LEFT RIGHT", at: 2)
+            }
+        }
+        #expect(try #require(test.plane(1).boundStatistics.first).bytes <= 4000)
+        #expect(try test.ask("SET c:new v") == .ok)
+    }
+
+    @Test func `a cache keeps its bound beside a full replica`() throws {
+        bound(10_000)
+        for (node, shard) in [1, 2, 3].flatMap({ [($0, 0), ($0, 1)] }) {
+            let event: ShardEvent =
+                node == 1
+                ? .spaceChanged(isLow: true)
+                : .fullPeersChanged(FullPeers(low: [test.cluster[1].number]))
+            test.cluster.post(event, to: node, shard: shard)
+        }
+        for first in stride(from: 100, to: 600, by: 5) {
+            let keys = (first..<first + 5).map { "SET c:\($0) \(Self.value)" }
+            try test.ask(keys.joined(separator: "; "), at: 2)
+            test.cluster.wait(ms: 50)
+        }
+        #expect(try size(at: 2) == 100 * count(100..<600, at: 2))
+        #expect(try size(at: 2) <= 10_000)
+    }
+
     @Test func `a full quota takes the write that removes expired fields`() throws {
         try test.ask("HSET c:h a \(Self.value) b \(Self.value) c 1; HPEXPIRE c:h 10 FIELDS 2 a b")
         bound(500, evicts: false)

@@ -1,3 +1,4 @@
+import MartletEngine
 import MartletEssentials
 import MartletMembership
 import MartletPlacement
@@ -70,6 +71,8 @@ import Testing
             ("disk is full", { $0.space = .exhausted }),
             ("corrupt", { $0.state.damageNs = 1 }),
             ("are unverified", { $0.gaps = 1 }),
+            ("catching up", { $0.state.loops[0]?.catchUp.uncomparedSinceStart = 1 }),
+            ("stalled", { $0.state.loops[0]?.isDiskStalled = true }),
             ("does not accept clients yet", { $0.state.takesClients = false }),
             ("maxclients", { $0.clientsMax = $0.clients }),
         ]

@@ -6,7 +6,7 @@ internal import MartletPeerProtocol
 internal import MartletRecords
 
 /// The keys of this shard that this node's clients wait for. Keeps each registered at the key's
-/// home, which is its first reachable primary.
+/// home.
 struct Registrations: Sendable {
     private struct Name: Hashable {
         let waiter: UInt64

@@ -156,7 +156,7 @@ extension Coordination {
     mutating func dropLocks(
         of node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        stalledPeers.remove(node)
+        stalledPeers.remove(node, &context)
         dropBranches(ofDriver: node, &store, &context)
         lockService.keyLocks.forget(arbiter: node)
         for (key, lock) in lockService.keyLocks.all

@@ -100,13 +100,6 @@ struct Coordination: Sendable {
         }
     }
 
-    /// Reads are forwarded from now on, and must not overtake their connections' writes.
-    mutating func noteSpaceExhausted() {
-        for write in writes.unanswered {
-            if case .client = write.source { ownWrites.insert(write) }
-        }
-    }
-
     mutating func judgeClock(_ judgement: ClockJudgement, _ context: inout ShardContext) {
         clockJudgement = judgement
         context.clock.isSound = judgement == .sound
@@ -186,7 +179,9 @@ struct Coordination: Sendable {
         _ message: PeerMessage, from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if !stalledPeers.isEmpty { stalledPeers.noteResponse(to: message.answeredID, from: node) }
+        if !stalledPeers.isEmpty {
+            stalledPeers.noteResponse(to: message.answeredID, from: node, &context)
+        }
         switch message {
         case .same(let id) where FlightKind(of: id) == .validation:
             participant.noteValidation(id, isSame: true, by: node, &replies, &context)
@@ -282,6 +277,7 @@ struct Coordination: Sendable {
         gate.tick(&context)
         wakeIfGateIsOpen(&context)
         reviewOwnWrites(&store, &context)
+        if !store.copies.incoming.isEmpty { abandonReadsOfCopiedKeys(&store, &context) }
         replies.failedWrites.tick(nowNs: context.now.monotonicNs)
         if !stalledPeers.isEmpty { stalledPeers.tick(&context) }
         tickRegions(&context)
@@ -310,6 +306,7 @@ struct Coordination: Sendable {
         case .claimArrived(let key): rejectBusySteps(on: key, &store, &context)
         case .ownLockRefused(let id): backOff(id, &store, &context)
         case .ownLockGranted(let id):
+            if store.hasLaggingKeys { distrustOwnCopyIfLagging(in: id, &store, &context) }
             noteLockResponse(id, from: context.routing.node, &store, &context)
         case .keepHint(let key, let record, let target, let write):
             let receipt = write.map {
@@ -320,7 +317,9 @@ struct Coordination: Sendable {
             store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
         case .missedWrite(let key, let target):
             store.hints.noteMissedWrite(of: key, by: target, &context)
-        case .copyFailed(let id, let node): noteFailure(of: id, at: node, nil, &store, &context)
+        case .copyFailed(let id, let node):
+            guard !abandonIfCatchingUp(id, &store, &context) else { return }
+            noteFailure(of: id, at: node, nil, &store, &context)
         case .ownHintStored(let id, let isDurable):
             noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
         case .ownHintRefused(let id): failWrite(id, at: context.routing.node, &store, &context)

@@ -28,6 +28,8 @@ enum CoordinationError {
         "NOQUORUM", .unknown, "the write was made, beside something that could not be removed")
     static let unverified = Reply.error(
         "NOQUORUM", .notDone, "this replica is unverified until it is compared with the others")
+    static let catchingUp = Reply.error(
+        "NOQUORUM", .notDone, "this replica is catching up with the others")
     static let unreadable = Reply.error("NOQUORUM", .notDone, "this replica's copy cannot be read")
     static let tooManyLoads = Reply.error("OVERLOADED", .notDone, "too many keys wait for the disk")
     static let tooManyReads = Reply.error(

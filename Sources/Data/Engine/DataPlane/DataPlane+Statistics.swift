@@ -28,6 +28,18 @@ extension DataPlane {
 
     public func canReach(_ node: NodeNumber) -> Bool { context.routing.canReach(node) }
 
+    /// This node's `catchingUp` is the one that it has announced, so that all members agree on it.
+    public mutating func readFitness(of node: NodeNumber) -> Fitness {
+        context.routing.fitness(of: node)
+    }
+
+    public mutating func readCatchUp() -> CatchUpStatus {
+        let (count, isSinceStart) = maintenance.antiEntropy.catchUp.progress
+        return CatchUpStatus(
+            uncomparedSinceStart: isSinceStart ? count : 0,
+            isCatchingUp: count > 0 || store.copies.isFarBehind(context.now))
+    }
+
     /// Whether the topology epoch is confirmed, so that commands may run.
     public func isEpochConfirmed(now: Now) -> Bool {
         context.confirmation.isFresh && now.monotonicNs < coordination.confirmedUntilNs

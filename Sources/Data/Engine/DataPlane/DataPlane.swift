@@ -90,6 +90,9 @@ public struct DataPlane: Sendable {
             coordination.noteLinkClosed(to: node)
             blocking.noteLinkClosed(to: node)
             noteLost(on: node)
+        case .connectionRefused(let node):
+            context.routing.noteRefusal(by: node)
+            coordination.wakeRetries(&context)
         case .peerJudged(let node, let liveness): judge(node, liveness)
         case .topologyAdopted(let topology): adopt(topology)
         case .suspended(let reason): suspend(reason)
@@ -98,16 +101,24 @@ public struct DataPlane: Sendable {
                 pastEpochMs: upToMs, hasForgotten: true, now, into: &context.effects)
         case .leaving: coordination.noteLeaving(&store, &context)
         case .peerDraining(let node):
-            context.routing.setReachable(node, false)
+            context.routing.noteRefusal(by: node)
             blocking.noteRoutingChange()
         case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
         case .pausedForBackup(let isPaused):
             coordination.logs.announceCommits(isPaused, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow, let isExhausted):
+            if context.isSpaceLow, !isLow { maintenance.catchUp(&context) }
             (context.isSpaceLow, context.isSpaceExhausted) = (isLow, isExhausted)
-            if isExhausted { coordination.noteSpaceExhausted() }
-        case .fullPeersChanged(let peers): context.fullPeers = peers
+            context.noteSpace()
+            blocking.noteRoutingChange()
+        case .fullPeersChanged(let peers):
+            context.fullPeers = peers
+            context.noteSpace()
+            blocking.noteRoutingChange()
+        case .catchingUpChanged(let nodes):
+            context.routing.set(\.isCatchingUp, for: nodes)
+            blocking.noteRoutingChange()
         case .diskBacklogChanged(let bytes): coordination.noteDisk(storingMax: bytes, &context)
         case .clockJudged(let judgement, let isShared):
             coordination.judgeClock(judgement, &context)
@@ -164,7 +175,9 @@ public struct DataPlane: Sendable {
         context.pacer.tick(nowNs: nowNs)
         context.work.tick(nowNs: nowNs)
         context.replySources.tick(nowNs: nowNs)
+        let wasStalled = context.disk.isStalled
         context.watchDisk()
+        if wasStalled, !context.disk.isStalled { maintenance.catchUp(&context) }
         maintenance.beginTick(&store, &context)
         coordination.tick(&store, &context)
         for one in early.take(until: nowNs) {
@@ -214,7 +227,7 @@ public struct DataPlane: Sendable {
     // MARK: Peer liveness
 
     private mutating func judge(_ node: NodeNumber, _ liveness: Liveness) {
-        context.routing.judge(node, liveness)
+        context.routing.update(node) { $0.verdict = liveness }
         blocking.noteRoutingChange()
         // A stalled process closes no connection.
         if liveness == .dead { noteLost(on: node) }

@@ -40,6 +40,8 @@ public enum ShardEvent: Sendable {
     /// A reading of the node's monotonic clock, received no later than `atNs` by ours.
     case peerClockReceived(NodeNumber, remoteNs: UInt64, atNs: UInt64)
     case linkClosed(NodeNumber)
+    /// The node's address has rejected an attempt to connect.
+    case connectionRefused(NodeNumber)
     /// The failure detector's verdict has changed.
     case peerJudged(NodeNumber, Liveness)
     indirect case topologyAdopted(Topology)
@@ -61,6 +63,8 @@ public enum ShardEvent: Sendable {
     /// `isExhausted`: no batch after the open one is written until space returns.
     case spaceChanged(isLow: Bool, isExhausted: Bool = false)
     case fullPeersChanged(FullPeers)
+    /// The members that have announced that they lack writes, this node included.
+    case catchingUpChanged([NodeNumber])
     /// Values of this size or more should wait for the disk's backlog; .max without a backlog.
     case diskBacklogChanged(storingMax: Int)
     /// This node's wall clock has entered or left the allowed drift.

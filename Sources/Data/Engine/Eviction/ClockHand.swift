@@ -14,6 +14,8 @@ struct ClockHand: Sendable {
     var partitions: [PartitionID] = []
     /// The bytes that are left to evict until the next total arrives.
     var debt = 0
+    /// Whether keys are evicted although they are in use: see `UsageTable.recency`.
+    var isStarved = false
     /// The scan in flight.
     private(set) var token: UInt64?
     private var partition = PartitionID(rawValue: 0)
@@ -52,15 +54,19 @@ struct ClockHand: Sendable {
     mutating func skipPartition() { (debt, next, candidates) = (0, nil, FIFO()) }
 
     mutating func takeVictim(nowNs: UInt64) -> EvictionIndex.Candidate? {
-        while debt > 0, let candidate = candidates.popFirst() {
-            guard !recent.contains(candidate.key.position) else { continue }
+        while debt > 0, var candidate = candidates.popFirst() {
+            guard isStarved || !recent.contains(candidate.key.position) else { continue }
             hasFoundInRound = true
             // Otherwise the smallest excess would cost a large key on every shard.
             var random = SeededRandom(seed: nowNs ^ candidate.key.position.rawValue)
             let chance = max(debt, candidate.size / Self.chanceOneIn)
             debt -= candidate.size
-            if Int.random(in: 0...candidate.size, using: &random) <= chance { return candidate }
-            candidates.prepend(candidate)
+            guard Int.random(in: 0...candidate.size, using: &random) <= chance else {
+                candidates.prepend(candidate)
+                continue
+            }
+            if isStarved { candidate.version = nil }
+            return candidate
         }
         return nil
     }

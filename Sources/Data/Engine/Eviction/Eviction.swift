@@ -9,8 +9,8 @@ internal import MartletRecords
 ///
 /// Every shard reports its partitions' bytes to the first shard of every node, and gets the total
 /// from its own node's. Above the bound, each home evicts the share of the excess that it has of
-/// the unused keys. `DataPlane` deletes the victims as it would for a client, so an eviction is
-/// replicated and leaves a tombstone. Confined to its shard.
+/// the unused keys, or of the bytes if all keys stay in use. `DataPlane` deletes the victims as it
+/// would for a client, so an eviction is replicated and leaves a tombstone. Confined to its shard.
 struct Eviction: Sendable {
     private struct State: Sendable {
         var hand = ClockHand()
@@ -198,9 +198,12 @@ struct Eviction: Sendable {
             context.bounds.all[bound].total = total
             states[bound].hand.recent.advance(to: sum.generation)
             guard limit.evicts, total > limit.sizeMax else { return states[bound].hand.debt = 0 }
-            let own = states[bound].hand.recent.summary.unused
-            let share =
-                Double(total - limit.sizeMax) * Double(own) / Double(max(sum.unused, own, 1))
+            states[bound].hand.isStarved = sum.unused == 0
+            let (own, all) =
+                sum.unused == 0
+                ? (states[bound].reported.reduce(0) { $0 + $1.bytes }, total)
+                : (states[bound].hand.recent.summary.unused, sum.unused)
+            let share = Double(total - limit.sizeMax) * Double(own) / Double(max(all, own, 1))
             states[bound].hand.debt = victims.values.reduce(Int(share.rounded(.up))) {
                 $0 - ($1.bound == message.bound ? $1.candidate.size : 0)
             }

@@ -10,6 +10,11 @@ struct UsageTable: Sendable {
     /// A partition without any report stops counting, or the others would be evicted for it.
     private static let lifeNs: UInt64 = 10_000_000_000
 
+    /// An unused key is evicted within two generations, so after this many none is left.
+    private static let starvedGenerations = 4
+
+    /// When the cache was last within its bound, or last evicted a key.
+    private var progress = (generation: 0, evictions: 0)
     private var entries: [(bytes: Int, atNs: UInt64)?] = []
     /// By node and shard. Only summed, so the order does not matter.
     private var senders: [Int: (evictions: Int, recency: BoundMessage.Recency, atNs: UInt64)] = [:]
@@ -25,7 +30,9 @@ struct UsageTable: Sendable {
 
     /// The sum over all shards. A generation ends when 40 % of the keys were used in it, which
     /// leaves at least a fifth as candidates, or when an excess finds none.
-    func recency(hasExcess: Bool, nowNs: UInt64) -> BoundMessage.Recency {
+    ///
+    /// `unused` is 0 only if the cache is *starved*: it has an excess, and all its keys stay in use.
+    mutating func recency(hasExcess: Bool, nowNs: UInt64) -> BoundMessage.Recency {
         let reports = senders.values.filter { nowNs < $0.atNs + Self.overdueNs }.map(\.recency)
         var sum = BoundMessage.Recency()
         sum.generation = reports.map(\.generation).max() ?? 0
@@ -39,6 +46,9 @@ struct UsageTable: Sendable {
             sum.generation += 1
             (sum.used, sum.unused) = (0, reports.reduce(0) { $0 + max(0, $1.keys - $1.used) })
         }
+        if !hasExcess || evictions != progress.evictions { progress = (sum.generation, evictions) }
+        let isStarved = sum.generation >= progress.generation + Self.starvedGenerations
+        sum.unused = isStarved ? 0 : max(1, sum.unused)
         return sum
     }
 

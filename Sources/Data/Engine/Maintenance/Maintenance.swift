@@ -78,6 +78,12 @@ struct Maintenance: Sendable {
     ) {
         store.start(with: trees, &context)
         verification.start(store, &context)
+        if context.confirmation.isRequired { antiEntropy.catchUp.begin(isStart: true, context) }
+    }
+
+    /// This replica has had to refuse writes, and can take them again.
+    mutating func catchUp(_ context: inout ShardContext) {
+        if context.confirmation.isRequired { antiEntropy.catchUp.begin(isStart: false, context) }
     }
 
     mutating func noteUnverified(

@@ -18,6 +18,7 @@ struct ReplicaStore: Sendable {
     var loads = LoadQueue()
     var readsAhead: [ReadAhead] = []
     var cellWaiters = CellWaiters()
+    var lagging = LaggingKeys()
     let pages: PageCache?
     var copies = CollectionCopies()
     var retirement = ActorRetirement()
@@ -322,6 +323,7 @@ struct ReplicaStore: Sendable {
     mutating func evictExcess(_ context: inout ShardContext) {
         cache.settle(writtenBatch: context.batches.written)
         cellWaiters.tick(nowNs: context.now.monotonicNs)
+        lagging.tick(nowNs: context.now.monotonicNs)
     }
 
     /// Prunes the causal context to its bound.

@@ -43,5 +43,9 @@ extension ShardContext {
             batches, syncsAll: settings.acknowledgesDurable, isFull: isSpaceExhausted,
             timeoutMs: settings.requestTimeoutMs, nowNs: now.monotonicNs)
         if needsSync { syncSoon() }
+        guard case let isStalled = disk.isStalled,
+            isStalled != routing.state(of: routing.node).isStalled
+        else { return }
+        routing.update(routing.node) { $0.isStalled = isStalled }
     }
 }

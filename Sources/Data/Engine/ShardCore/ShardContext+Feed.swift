@@ -10,22 +10,17 @@ extension ShardContext {
     /// More than the nodes' copies of the cluster clock differ, even on overloaded machines.
     private static let clockLagMsMax: UInt64 = 2000
 
-    /// The first reachable primary: it wakes the key's waiters and announces its expiry. A local
-    /// key has one in each region.
-    mutating func home(of key: ObjectKey) -> NodeNumber? { home(among: routing.replicas(of: key)) }
-
-    /// The first reachable primary of all regions.
-    mutating func globalHome(of key: ObjectKey) -> NodeNumber? {
-        home(among: routing.allReplicas(of: key))
+    /// The primary that wakes the key's waiters and announces its expiry. A local key has one in
+    /// each region.
+    mutating func home(of key: ObjectKey) -> NodeNumber? {
+        let replicas = routing.replicas(of: key)
+        return routing.home(among: replicas)
     }
 
-    /// Mutating, and without a closure, so that the context is not copied.
-    private mutating func home(among replicas: ReplicaSet) -> NodeNumber? {
-        for node in replicas.nodes.prefix(replicas.primaries)
-        where node == routing.node || routing.canReach(node) {
-            return node
-        }
-        return nil
+    /// The home among the primaries of all regions.
+    mutating func globalHome(of key: ObjectKey) -> NodeNumber? {
+        let replicas = routing.allReplicas(of: key)
+        return routing.home(among: replicas)
     }
 
     /// A client may cache a value that is about to expire. The home's invalidation can come before

@@ -141,14 +141,19 @@ struct ShardContext: Sendable {
     /// How many primaries other than this node are reachable and above their disk floor.
     func countPeersWithSpace(in replicas: ReplicaSet) -> Int {
         replicas.nodes[..<replicas.primaries].count {
-            $0 != routing.node && routing.canReach($0) && !fullPeers.low.contains($0)
+            routing.canReach($0) && !routing.state(of: $0).lacksSpace
         }
+    }
+
+    /// Call when `isSpaceLow` or `fullPeers` has changed.
+    mutating func noteSpace() {
+        routing.set(\.lacksSpace, for: fullPeers.low + (isSpaceLow ? [routing.node] : []))
     }
 
     /// `node` has refused a request.
     mutating func noteRefusal(_ refusal: PeerMessage.Refusal, by node: NodeNumber) {
         counters.refusals += 1
-        if refusal == .leaving { routing.setReachable(node, false) }
+        if refusal == .leaving { routing.noteRefusal(by: node) }
     }
 
     mutating func noteTimeout(of node: NodeNumber) {

@@ -59,6 +59,8 @@ public struct ShardCounters: Sendable, Equatable {
     public var diskRefusals: UInt64 = 0
     /// Writes that a fallback was asked to keep for a primary.
     public var sloppyWrites: UInt64 = 0
+    /// Commands that depend on an ordered key's value, and ran without a majority of its primaries.
+    public var sloppyCommands: UInt64 = 0
     /// Commands that this node has coordinated as a fallback, without a primary.
     public var fallbackCommands: UInt64 = 0
     /// Writes among them.

@@ -41,6 +41,7 @@ enum ControlNews: Sendable {
     case clockJudged(ClockJudgement, isShared: Bool)
     case peerJudged(NodeNumber, Liveness)
     case fullPeersChanged(FullPeers)
+    case catchingUpChanged([NodeNumber])
 }
 
 /// What control uses of the node, from any thread.

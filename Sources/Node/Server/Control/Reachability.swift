@@ -25,12 +25,18 @@ final class Reachability: Sendable {
         /// Ascending.
         var connected: [NodeNumber]
         var isDiskStalled = false
+        var catchUp = CatchUpStatus()
     }
 
     struct State: Sendable {
         /// Nil for loops that have not begun to serve.
         var loops: [Loop?]
         var isDiskStalled: Bool { loops.contains { $0?.isDiskStalled == true } }
+        /// Also while a loop has yet to start.
+        var isCatchingUp: Bool { loops.contains { $0?.catchUp.isCatchingUp ?? true } }
+        var uncomparedSinceStart: Int {
+            loops.reduce(0) { $0 + ($1?.catchUp.uncomparedSinceStart ?? 0) }
+        }
         var topology: Topology
         var moves = MoveMeter()
         /// What members report as holding the plan back.
@@ -91,8 +97,7 @@ final class Reachability: Sendable {
     /// Takes note of what the loop of shard `index` tells, and returns what that changes.
     func note(
         _ index: Int, connected: [NodeNumber], isInformed: Bool = true, isDiskStalled: Bool = false,
-        _ topology: Topology,
-        nowNs: UInt64
+        catchUp: CatchUpStatus = CatchUpStatus(), _ topology: Topology, nowNs: UInt64
     ) -> Change {
         state.withLock { state in
             let uninformedNs = isInformed ? nil : state.loops[index]?.uninformedNs ?? nowNs
@@ -101,7 +106,7 @@ final class Reachability: Sendable {
             var loops = state.loops
             loops[index] = Loop(
                 heardNs: nowNs, uninformedNs: uninformedNs, connected: connected,
-                isDiskStalled: isDiskStalled)
+                isDiskStalled: isDiskStalled, catchUp: catchUp)
             state.loops = loops
             if topology.epoch > state.topology.epoch { state.topology = topology }
             state.moves.note(state.topology, nowNs: nowNs)

@@ -9,7 +9,7 @@ internal import MartletSettings
 internal import MartletStorage
 
 /// Exchanges with the other members what holds a plan back, publishes that for reports, and logs
-/// the waits that last. It also tells the shards which members lack disk space.
+/// the waits that last. It also passes on to the shards what members announce of their fitness.
 ///
 /// Confined to the control loop.
 struct WaitWatch {
@@ -30,7 +30,9 @@ struct WaitWatch {
     private var own: [MoveObstacle] = []
     private var nextSendNs: UInt64 = 0
     private var space = SpaceState.ample
+    private var isCatchingUp = false
     private var fullPeers = FullPeers()
+    private var catchingUp: [NodeNumber] = []
     /// By sender. Looked up and never iterated.
     private var received: [NodeNumber: (obstacles: [MoveObstacle], untilNs: UInt64)] = [:]
     /// When each of the present waits is logged next. Looked up and never iterated.
@@ -49,8 +51,9 @@ struct WaitWatch {
     ) {
         let now = host.loop.now
         let nowNs = now.monotonicNs
-        guard nowNs >= nextLookNs || space != services.storage.spaceState else { return }
-        space = services.storage.spaceState
+        let condition = (services.storage.spaceState, services.reachability.current.isCatchingUp)
+        guard nowNs >= nextLookNs || (space, isCatchingUp) != condition else { return }
+        (space, isCatchingUp) = condition
         nextLookNs = nowNs + Self.periodNs
         let topology = host.topology
         send(services.moveObstacles(topology, as: host.number) + plane.obstacles, host, nowNs)
@@ -61,7 +64,8 @@ struct WaitWatch {
             all.append(obstacle)
         }
         noteFullPeers(in: all.filter { $0.node != host.number }, services)
-        all.removeAll { $0.cause == .diskExhausted }
+        noteCatchingUp(in: all, services)
+        all.removeAll { $0.cause == .diskExhausted || $0.cause == .catchingUp }
         services.reachability.note(all, hasLeader: plane.consensusStatus(now: now).leader != nil)
         let waits = services.reachability.current.waits(host.configuration, as: host.number)
         log(waits.filter(\.isBlocking), services.log, nowNs)
@@ -76,6 +80,16 @@ struct WaitWatch {
         guard found != fullPeers else { return }
         fullPeers = found
         services.tellShards(.fullPeersChanged(found))
+    }
+
+    private mutating func noteCatchingUp(
+        in obstacles: [MoveObstacle], _ services: any ControlServices
+    ) {
+        let found = obstacles.filter { $0.cause == .catchingUp || $0.cause == .unverified }
+            .map(\.node)
+        guard found != catchingUp else { return }
+        catchingUp = found
+        services.tellShards(.catchingUpChanged(found))
     }
 
     private mutating func send(_ found: [MoveObstacle], _ host: any ControlHost, _ nowNs: UInt64) {

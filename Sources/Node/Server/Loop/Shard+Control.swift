@@ -16,7 +16,8 @@ extension Shard: ControlHost {
         let connected = topology.members.map(\.number).filter { peers.isReady($0) }
         let change = services.reachability.note(
             index, connected: connected, isInformed: dataPlane.isEpochConfirmed(now: loop.now),
-            isDiskStalled: dataPlane.isDiskStalled, topology, nowNs: loop.now.monotonicNs)
+            isDiskStalled: dataPlane.isDiskStalled, catchUp: publishCatchUp(), topology,
+            nowNs: loop.now.monotonicNs)
         for node in change.found {
             guard let member = topology.member(node) else { continue }
             services.log.info(

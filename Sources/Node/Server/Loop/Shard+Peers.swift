@@ -161,6 +161,8 @@ extension Shard: PeerHost {
         noteReachability()
     }
 
+    func connectionRefused(by node: NodeNumber) { apply(.connectionRefused(node)) }
+
     func peerIsDraining(_ node: NodeNumber) {
         apply(.peerDraining(node))
         guard index == 0 else { return }

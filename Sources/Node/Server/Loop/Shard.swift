@@ -201,6 +201,8 @@ final class Shard {
 
     func canReach(_ node: NodeNumber) -> Bool { dataPlane.readCanReach(node) }
 
+    func fitness(of node: NodeNumber) -> Fitness { dataPlane.readFitness(of: node) }
+
     /// Whether anybody still waits for what is read.
     func awaits(_ token: ReadToken) -> Bool { dataPlane.readAwaits(token) }
 
@@ -277,6 +279,7 @@ final class Shard {
                 resumeHeld()
             case .news(.writesHeld(let areHeld)): apply(.writesHeld(areHeld))
             case .news(.fullPeersChanged(let peers)): apply(.fullPeersChanged(peers))
+            case .news(.catchingUpChanged(let nodes)): apply(.catchingUpChanged(nodes))
             case .news(.clockJudged(let judgement, let isShared)):
                 apply(.clockJudged(judgement, isShared: isShared))
             case .news(.peerJudged(let node, let liveness)):
@@ -416,6 +419,14 @@ final class Shard {
     // MARK: The end of a pass
 
     private var isSyncWanted = false
+
+    /// What `Reachability` has of this shard.
+    private var publishedCatchUp = CatchUpStatus()
+
+    func publishCatchUp() -> CatchUpStatus {
+        publishedCatchUp = dataPlane.readCatchUp()
+        return publishedCatchUp
+    }
 
     /// Commits the pass's stores and writes what waited for that.
     private func endPass() {
@@ -648,6 +659,7 @@ final class Shard {
         tickDataPlane()
         clients.ticked()
         noteGaps()
+        if dataPlane.readCatchUp() != publishedCatchUp { noteReachability() }
         giveUpHeldReplies()
         resumeHeld()
     }

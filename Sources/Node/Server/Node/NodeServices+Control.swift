@@ -55,6 +55,7 @@ extension NodeServices: ControlServices {
         if isReceiving, reachability.current.clockDefect != nil { causes.append(.clock) }
         if let cause = soleCopies.obstacle { causes.append(cause) }
         if gaps.load(ordering: .relaxed) > 0 { causes.append(.unverified) }
+        if reachability.current.isCatchingUp { causes.append(.catchingUp) }
         return causes.map { MoveObstacle($0, at: node) }
     }
 

@@ -21,6 +21,8 @@ protocol PeerHost: AnyObject {
     func isLinked(to node: NodeNumber) -> Bool
     /// Nobody answers any more what this shard has asked the node.
     func linkClosed(to node: NodeNumber)
+    /// The node's address has rejected this loop's attempt to connect.
+    func connectionRefused(by node: NodeNumber)
     /// The node is shutting down: this shard is to send it nothing more.
     func peerIsDraining(_ node: NodeNumber)
     /// A connection that a peer had opened is gone.

@@ -274,7 +274,7 @@ final class PeerLink: StreamHandler {
         if stream === switchover.stream { return switchFailed(error) }
         guard stream === self.stream else { return }
         switchover.reset()
-        let wasReady = isReady
+        let (wasReady, wasRefused) = (isReady, isRefusal(error))
         if wasReady, purpose == .control { services.lives.unlink(nodeID) }
         self.stream = nil
         isAwaiting = false
@@ -295,7 +295,18 @@ final class PeerLink: StreamHandler {
             if purpose == .control { services.addresses.lost(node) }
             if purpose == .requests { host.linkClosed(to: node) }
         }
+        if wasRefused, purpose == .requests { host.connectionRefused(by: node) }
         retry()
+    }
+
+    /// Whether an attempt has shown that the member does not serve at its address. A proxy in front
+    /// of a stopped process accepts the connection, and then closes it. Silence shows nothing.
+    private func isRefusal(_ error: PlatformError?) -> Bool {
+        switch state {
+        case .connecting: if case .connectionRefused = error { true } else { false }
+        case .greeting: silentSeconds <= Self.doubtfulSecondsMax
+        case .waiting, .ready, .closed: false
+        }
     }
 
     private func retry() {

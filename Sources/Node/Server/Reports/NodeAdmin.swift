@@ -64,7 +64,8 @@ final class NodeAdmin: AdminBackend {
             diskFreeBytes: Int(clamping: services.storage.statistics.freeBytes),
             diskState: services.storage.spaceState.name,
             uncleanStarts: Int(clamping: services.uncleanStarts),
-            members: members(state), views: views(topology), load: LoadReport(readings, services))
+            members: members(state, readings), views: views(topology),
+            load: LoadReport(readings, services))
         report.nMax = topology.nMax
         report.bounds = try keyspaces().bounds
         if topology.linearizable.isUsed { report.logs = LogsReport(total.logs) }
@@ -96,7 +97,9 @@ final class NodeAdmin: AdminBackend {
         topology.partitioning.all.count { topology.placement.place(of: number, in: $0) != nil }
     }
 
-    private func members(_ state: Reachability.State) -> [StatusReport.Member] {
+    private func members(_ state: Reachability.State, _ readings: [ShardReading])
+        -> [StatusReport.Member]
+    {
         let topology = state.topology
         let reachable = state.reachable
         var vnodes = [Int](repeating: 0, count: topology.members.count)
@@ -129,6 +132,8 @@ final class NodeAdmin: AdminBackend {
                 firstPlaces: firstPlaces[index], isLeaving: member.isLeaving,
                 isJoining: topology.isJoining(member))
             row.site = member.description.site
+            row.fitness =
+                (readings.compactMap { $0.fitness[member.number] }.max() ?? .unreachable).name
             return row
         }
     }

@@ -134,7 +134,11 @@ struct NodeMetrics {
                 AtomicityFallback.allCases.map {
                     MetricSample(Double(total.fallbacks[$0] ?? 0), ["reason": $0.rawValue])
                 }
-                    + [MetricSample(Double(total.engine.bypassedIntents), ["reason": "in_doubt"])]),
+                    + [
+                        MetricSample(Double(total.engine.bypassedIntents), ["reason": "in_doubt"]),
+                        MetricSample(
+                            Double(total.engine.sloppyCommands), ["reason": "no_majority"]),
+                    ]),
             .total(
                 "martlet_transactions_total", "Transactions that reached their commit.",
                 total.transactions),

@@ -1,3 +1,4 @@
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
@@ -39,7 +40,7 @@ struct Readiness {
     func obstacle(nowNs: UInt64) -> String? {
         if state.isStopping { return "the node is stopping" }
         return state.obstacle ?? loopObstacle(nowNs: nowNs) ?? state.clockDefect
-            ?? quorumObstacle(nowNs: nowNs) ?? diskObstacle ?? clientObstacle
+            ?? quorumObstacle(nowNs: nowNs) ?? fitnessObstacle ?? clientObstacle
     }
 
     private func loopObstacle(nowNs: UInt64) -> String? {
@@ -78,19 +79,33 @@ struct Readiness {
         return isInformed ? nil : "waiting for the other members to confirm the topology epoch"
     }
 
-    private var diskObstacle: String? {
-        switch space {
-        case .exhausted: return "the disk is full: nothing is written until space is freed"
-        case .low:
-            return "the disk is nearly full: new values are refused until space is freed, or "
+    private var fitnessObstacle: String? {
+        let fitness = Fitness(
+            isStalled: state.isDiskStalled, lacksSpace: space != .ample,
+            isCatchingUp: missingData != nil)
+        return switch fitness {
+        case .serving, .unreachable: nil
+        case .catchingUp: missingData
+        case .noSpace where space == .exhausted:
+            "the disk is full: nothing is written until space is freed"
+        case .noSpace:
+            "the disk is nearly full: new values are refused until space is freed, or "
                 + "'disk-floor' is lowered with 'martletctl config set'"
-        case .ample: break
+        case .stalled: "the disk is stalled: writes do not complete"
         }
-        guard !state.isDiskStalled else { return "the disk is stalled: writes do not complete" }
+    }
+
+    /// A node that falls behind after its start stays ready and forwards. Otherwise one burst of
+    /// writes could take all nodes out of a load balancer.
+    private var missingData: String? {
         guard undecided == 0 else { return Self.undecidedReason }
         guard gaps == 0 else { return Self.unverified(gaps, state, as: node) }
-        guard state.damageNs != nil else { return nil }
-        return "data on this disk is corrupt: other replicas serve the affected keys"
+        guard state.damageNs == nil else {
+            return "data on this disk is corrupt: other replicas serve the affected keys"
+        }
+        guard case let count = state.uncomparedSinceStart, count > 0 else { return nil }
+        return "the node is catching up: \(count) partitions have yet to be compared with another "
+            + "replica; 'martletctl repair' shows the progress"
     }
 
     /// What unverified partitions are waiting for, and how to end the wait.

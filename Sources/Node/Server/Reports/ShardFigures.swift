@@ -163,7 +163,7 @@ extension ShardCounters {
             \.quorumFailures, \.mismatches, \.replicaWrites, \.replicaReads, \.siblingsMade,
             \.coverings, \.actorsPruned, \.repairs, \.backgroundRepairs, \.repairsFailed, \.hedges,
             \.hedgesWon, \.lockRounds, \.lockTimeouts, \.logElections, \.logWrites, \.branches,
-            \.recoveries, \.bypassedIntents,
+            \.recoveries, \.bypassedIntents, \.sloppyCommands,
             \.hedgesDenied, \.probes, \.amnesias, \.refusals, \.stampsRefused,
             \.stampsSettled, \.clockRefusals, \.corruptRecords,
             \.recordsRepaired, \.actorsRenewed,

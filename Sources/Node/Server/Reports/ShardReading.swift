@@ -11,6 +11,7 @@ struct ShardReading: Sendable {
     /// What waits for each other member, on the connections of this loop.
     let peerQueues: [PeerQueue]
     let acceptedPeers: Int
+    let fitness: [NodeNumber: Fitness]
     /// Of the loop that has the failure detector.
     let detector: DetectorReport?
     /// The part of full speed that background work is held to.
@@ -35,6 +36,9 @@ struct ShardReading: Sendable {
         isLoopBehind = shard.dataPlane.admission.isLoopBehind
         isDiskBehind = shard.dataPlane.admission.isDiskBehind
         acceptedPeers = shard.peers.acceptedCount
+        fitness = shard.topology.members.reduce(into: [:]) {
+            $0[$1.number] = shard.fitness(of: $1.number)
+        }
         hints = shard.dataPlane.maintenanceStatus.hintStatistics
         repair = shard.dataPlane.maintenanceStatus.repairStatistics
         purge = shard.dataPlane.maintenanceStatus.purgeStatistics

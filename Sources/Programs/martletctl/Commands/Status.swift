@@ -30,11 +30,26 @@ private enum StatusText {
         let summary =
             clusterLine(cluster) + doubtLines(cluster["doubts"])
             + consensusLine(status["consensus"]) + moveLine(cluster, members)
-            + TransferText.describeWaits(status)
+            + TransferText.describeWaits(status) + fitnessLines(members)
         return summary + nodeLine(node) + logsLine(status["logs"] ?? .null)
             + loadLines(status["load"] ?? .null) + "\n"
             + regionLines(status["regions"] ?? .null) + table(members)
             + ViewText.describe(status["views"]?.elements ?? [])
+    }
+
+    /// Quorums depend on all other replicas while one cannot take every write.
+    private static func fitnessLines(_ members: [JSON]) -> String {
+        let conditions = [
+            ("catching_up", "catching up"), ("no_space", "below 'disk-floor'"),
+            ("stalled", "stalled"),
+        ]
+        return conditions.map { fitness, text in
+            let nodes = members.filter { $0["fitness"]?.string == fitness }
+                .compactMap { $0["number"] }
+            guard !nodes.isEmpty else { return "" }
+            return "Do not stop another node: \(list(nodes)) \(nodes.count == 1 ? "is" : "are") "
+                + "\(text).\n"
+        }.joined()
     }
 
     private static func regionLines(_ regions: JSON) -> String {

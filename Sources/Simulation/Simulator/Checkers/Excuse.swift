@@ -2,6 +2,7 @@
 enum Excuse: String, CaseIterable {
     case availableMode = "available mode"
     case orderedUnderFaults = "ordered mode during faults"
+    case majorityGone = "majority of the primaries gone"
     case flushed = "concurrent flush"
     case repeatedAfterFlush = "write repeated after a flush"
     case copiesLost = "acknowledged copies lost"
@@ -61,6 +62,8 @@ enum Excuse: String, CaseIterable {
             ("consistency.md", "Commands through different nodes race, and their writes merge.")
         case .orderedUnderFaults:
             ("consistency.md", "Stays writable. Commands may race, and their writes merge.")
+        case .majorityGone:
+            ("consistency.md", "Once a majority of a key's primaries is gone, fallback nodes count")
         case .flushed:
             ("internals/testing.md", "A write that overlaps a flush may survive it or not.")
         case .repeatedAfterFlush:

@@ -52,6 +52,7 @@ enum Rule: String, CaseIterable, Sendable {
     case jobsWhole = "jobs complete"
     case locksInTime = "locks in time"
     case waitersServed = "waiters served"
+    case jobsDeliveredOnce = "jobs delivered once"
     case transactionsAtomic = "transactions atomic"
     case backupsWhole = "backups whole"
     case refusalsHold = "refusals hold"

@@ -111,6 +111,8 @@ final class SessionHost: ClientHost {
 
     func canReach(_ node: NodeNumber) -> Bool { state.plane.canReach(node) }
 
+    func fitness(of node: NodeNumber) -> Fitness { state.plane.readFitness(of: node) }
+
     func letsClientGoOn() -> Bool { true }
 
     func submit(_ request: consuming Request) {

@@ -50,7 +50,13 @@ extension Plan {
             (plan.changesScopes, plan.usesNumbers, plan.hasHotKey) = (true, true, false)
             (plan.faults, plan.hasCutPhase, options.mode) = (RegionFault.allCases, false, .ordered)
         }
-        let layout = drawLayout(for: plan, &random)
+        var layout = drawLayout(for: plan, &random)
+        if needs.contains(.backlogs) {
+            // A global queue, and a node in each region that could complete its quorum.
+            (plan.changesScopes, plan.faults, options.n, layout.sizes) = (false, [.cut], 3, [4, 4])
+            (layout.roaming, layout.defaultScope, layout.delayMs) = (.sessions, .global, 4)
+            layout.sessionWrites = .quorum
+        }
         (options.regions, options.nodes) = (layout, layout.nodeCount)
         (options.builds, options.featureLevel) = (nil, .highest)
         if !hasOnlySessions { drawQuorums(&random) }

@@ -18,6 +18,7 @@ enum Fault: Int, CaseIterable, Sendable {
     case flush
     case isolationAfterRead
     case flushAtReturn
+    case linkCut, hungDisk, catchingUp
 
     /// In the summary.
     var name: String {
@@ -64,6 +65,9 @@ enum Fault: Int, CaseIterable, Sendable {
         case .flush: "flush"
         case .isolationAfterRead: "node isolated after a read"
         case .flushAtReturn: "flush as a node returns"
+        case .linkCut: "single links cut"
+        case .hungDisk: "disk hangs"
+        case .catchingUp: "replica catching up"
         }
     }
 }

@@ -16,6 +16,8 @@ final class FaultMaker {
         case relax(Int)
         case weather
         case space(Int)
+        case releaseDisk(Int)
+        case speedUpFetches(Int)
         /// An admin's flush through this node, by a clock that is so many ms off.
         case flush(Int, skewMs: Int64)
         /// Cuts and heals in turn, so many times more.
@@ -139,15 +141,16 @@ final class FaultMaker {
     /// Returns false if it could not happen here.
     private func carryOut(_ fault: Fault, _ node: Int) -> Bool {
         switch fault {
-        case .cut, .oneWayCut, .isolation, .split, .flapping, .reconnect: cut(fault, node)
+        case .cut, .oneWayCut, .isolation, .split, .flapping, .reconnect, .linkCut:
+            cut(fault, node)
         case .loss, .duplication, .delay, .stragglers: changeWeather(fault)
         case .blackout where plan.hasDurableIntents: ambushes.planBlackout()
         case .loopStall, .processStall: stall(node, isOfProcess: fault == .processStall)
         case .pause, .longPause, .crash, .crashInPass, .powerLoss, .powerLossInPass, .blackout,
             .stop,
-            .longAbsence, .wipedNode, .otherLoops, .diskPutBack, .copiedDisks:
+            .longAbsence, .wipedNode, .otherLoops, .diskPutBack, .copiedDisks, .catchingUp:
             end(fault, node)
-        case .diskError, .slowDisk, .nearlyFull: harmDisk(fault, node)
+        case .diskError, .slowDisk, .nearlyFull, .hungDisk: harmDisk(fault, node)
         case .corruption: ambushes.planDamage()
         case .blackoutAfterRead, .isolationAfterRead: ambushes.waitForRead(fault)
         case .flush: flush(node)
@@ -190,6 +193,12 @@ final class FaultMaker {
         case .flapping:
             ends.plan(.flap(node, other, 8), atNs: cluster.timeNs)
         case .reconnect: cluster.mail.reconnect(node, other)
+        case .linkCut:
+            // Nothing is refused, and the failure detector still hears both ends through others.
+            for peer in [other, drawOther(than: node) ?? other] {
+                cluster.mail.cut(node, peer, refuses: false)
+                plan(.heal(node, peer), upToMs: Self.stallMsMax)
+            }
         default: part(node, other)
         }
         return true
@@ -256,6 +265,14 @@ final class FaultMaker {
                 cluster.putBack(index, to: cluster[index].disk)
                 plan(.start(index), upToMs: 300)
             }
+            return true
+        case .catchingUp:
+            // It misses more than journals keep, and then copies slowly.
+            cluster.drainAndStop(node)
+            cluster[node].fetchDelayMs = UInt64.random(in: 5...40, using: &random)
+            let backNs = cluster.timeNs + random.durationNs(upToMs: 800) + 400_000_000
+            ends.plan(.start(node), atNs: backNs)
+            ends.plan(.speedUpFetches(node), atNs: backNs + UInt64(Self.stallMsMax) * 1_000_000)
             return true
         case .stop where plan.drains: cluster.drainAndStop(node)
         default: cluster.stop(node)
@@ -328,6 +345,9 @@ final class FaultMaker {
             guard cluster[node].diskSlowness == 1 else { return false }
             cluster[node].diskSlowness = Int.random(in: 2...20, using: &random)
             plan(.quicken(node), upToMs: random.oneIn(3) ? Self.lagMsMax : 1000)
+        case .hungDisk:
+            guard !exchange(&cluster[node].isDiskHeld, with: true) else { return false }
+            plan(.releaseDisk(node), upToMs: random.oneIn(3) ? Self.lagMsMax : 1000)
         case .nearlyFull:
             // Replicas fill at the same rate, so often all but one are full together.
             let others = cluster.members.map(\.index).filter { $0 != node }
@@ -407,6 +427,10 @@ final class FaultMaker {
             scene.lastResumeNs = cluster.timeNs
         case .weather: cluster.weather = plan.options.weather
         case .space(let node): setFull(node, sinceNs: nil)
+        case .releaseDisk(let node):
+            cluster.releaseDisk(node)
+            scene.lastResumeNs = cluster.timeNs
+        case .speedUpFetches(let node): cluster[node].fetchDelayMs = 0
         case .flush(let node, let skewMs):
             skew(node, skewMs)
             if flush(node) { note(.flush, node) }

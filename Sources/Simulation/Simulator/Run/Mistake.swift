@@ -110,6 +110,9 @@ enum Mistake: Sendable {
         static let regions = Needs(rawValue: 1 << 56)
         static let regionRemoval = Needs(rawValue: 1 << 57)
 
+        /// Only the workload `Backlog`, and only the triggers as faults.
+        static let backlogs = Needs(rawValue: 1 << 60)
+
         static let emphases: Needs = [.races, .logs, .jobs, .atomicity]
 
         /// Which of the quorums that a plan chooses from; nil for any.
@@ -170,6 +173,9 @@ enum Mistake: Sendable {
             .storesRefusedWrites, .publishesOwnExpiry, .evictsLocally, .evictsOtherKeys:
             [.focus, .sessions]
         case .purgesHeldKeys: [.focus, .sessions, .quickPurges]
+        case .fallbacksReplaceLivePrimaries: [.focus, .sessions, .backlogs, .spareNodes]
+        case .writesBesideLaggingReplica: [.focus, .sessions, .backlogs]
+        case .globalKeysFallBack: [.focus, .sessions, .backlogs, .regions]
         // A fallback node journals nothing, so a write that it coordinates is never reported.
         case .journalsOnlyOwnWrites: [.focus, .sessions, .changes, .spareNodes, .oneReplica]
         case .journalsAtOneReplica: [.focus, .sessions, .changes, .lateSyncs]
@@ -247,6 +253,8 @@ enum Mistake: Sendable {
             [.oneWayCut, .cut, .isolation, .crash]
         case .expiresWithoutLogging: [.clockJump]
         case .storesRefusedWrites: [.nearlyFull]
+        case .fallbacksReplaceLivePrimaries: [.catchingUp, .catchingUp, .nearlyFull]
+        case .writesBesideLaggingReplica: [.catchingUp]
         case .publishesOwnExpiry: [.stop, .isolation]
         case .takesCutForForgotten: [.isolation, .stop]
         case .handsOverBeforeStoring: [.isolation, .slowDisk, .powerLoss]

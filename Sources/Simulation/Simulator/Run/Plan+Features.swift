@@ -61,6 +61,17 @@ extension Plan {
         workloads?.clients = 8
     }
 
+    /// One ordered queue in a cluster without tight bounds, and no faults but these.
+    mutating func keepToBacklog(_ triggers: [Fault]) {
+        workloads?.features = [.backlogs]
+        workloads?.modes = [.ordered]
+        workloads?.isStrict = false
+        (faults, faultOneIn, healthySteps, steps, stepMsMax) = (triggers, 60, 20, 500, 20)
+        (options.inFlightMax, options.parkedMax, options.mailboxMax) = (65_536, 65_536, 65_536)
+        (options.bounds, options.waitMsMax) = (ClusterOptions.Bounds(), 0)
+        options.cacheBytesMax = 1 << 20
+    }
+
     /// Draws a run that spends its time on races, on linearizable keys or on jobs.
     mutating func emphasize(_ mistake: Mistake, _ random: inout SeededRandom) {
         let needs = mistake.needs

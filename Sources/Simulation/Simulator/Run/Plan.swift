@@ -84,6 +84,10 @@ struct Plan {
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }
+        if mistake.needs.contains(.backlogs) { keepToBacklog(mistake.triggers) }
+        if workloads?.features.contains(.backlogs) == true {
+            (options.bounds.inlineCells, options.bounds.stepBytes) = (4, 64)
+        }
         drawRegions(mistake, isForced: forcesRegions)
         drawConsumer(mistake)
         if hasCollections { options.featureLevel = .highest }
@@ -252,7 +256,9 @@ struct Plan {
     /// The faults of a hunt for an injected bug; `drawMix` replaces them in other runs.
     private static func drawFaults(_ kind: RunKind, _ random: inout SeededRandom) -> [Fault] {
         let often = Int.random(in: 2...6, using: &random)
-        let drawnApart = [Fault.isolationAfterRead, .flushAtReturn]
+        let drawnApart = [
+            Fault.isolationAfterRead, .flushAtReturn, .linkCut, .hungDisk, .catchingUp,
+        ]
         var faults = Fault.allCases.filter { !drawnApart.contains($0) && random.oneIn(often) }
         // That is about votes and the log.
         faults.removeAll { $0 == .copiedDisks }

@@ -42,6 +42,9 @@ extension PlantedBug {
         case .prunesLiveActors: [.acknowledgements, .nothingLost]
         case .flushKeepsMemory, .servesUnconfirmed: [.flushedStaysGone]
         case .standInGuesses: [.nobodyGuesses]
+        case .fallbacksReplaceLivePrimaries, .globalKeysFallBack, .writesBesideLaggingReplica,
+            .trustsLaggingArbiter:
+            [.jobsDeliveredOnce]
         case .ignoresUncovered, .actsInContests, .coversAtOnce:
             [.plainCommands]
         // The key vanishes, for reads and for scans.

@@ -25,11 +25,11 @@ public struct PlantedBug: Sendable {
     }
 
     /// These take a sequence of events that runs seldom or never draw. `RollbackTests`,
-    /// `LogFailoverTests`, `LockRaceTests` and `TrackedExpiryTests` inject them.
+    /// `LogFailoverTests`, `LockRaceTests`, `TrackedExpiryTests` and `FitnessTests` inject them.
     private static let foundByUnitTests: [InjectedBug] = [
         .trustsBeingAlone, .trustsOldPlacement, .stopsAskingForCuts, .takesUnreadableForKept,
         .movesWithoutLog, .restartsCounters, .servesBeforeEmptyEntry, .locksOneArbiter,
-        .locksBesideOverwrites, .trustsHomeClock, .countsRestoredReplica,
+        .locksBesideOverwrites, .trustsHomeClock, .countsRestoredReplica, .trustsLaggingArbiter,
     ]
 
     public static let all = InjectedBug.allCases.filter { !foundByUnitTests.contains($0) }.map {
@@ -138,6 +138,12 @@ public struct PlantedBug: Sendable {
         case .answersBeforeSync: ("replicas acknowledge what no fsync covers yet", 100)
         case .answersBeforeQuorum: ("w - 1 replicas are enough for a write", 30)
         case .countsFallbacksForPw: ("a fallback counts for pw", 100)
+        case .fallbacksReplaceLivePrimaries:
+            ("a coordinator that lags counts fallbacks in place of live primaries", 200)
+        case .globalKeysFallBack: ("a fallback completes the quorum of a global key", 50)
+        case .writesBesideLaggingReplica:
+            ("a pop is stored although it needs a replica that is still copying", 200)
+        case .trustsLaggingArbiter: ("an arbiter that has missed a write shows its copy", 1)
         case .dropsHintsEarly: ("a hint goes when it is sent", 200)
         case .dropsChangedHints: ("a hint goes though it has changed since it was sent", 5000)
         case .forgetsHintsAtStart: ("a node that starts forgets the hints it has kept", 100)

@@ -22,9 +22,11 @@ enum Feature: String, CaseIterable {
     case fieldTTLs = "field TTLs"
     /// Publishers and subscribers on different nodes.
     case channels
+    /// One client that pushes to and pops from a long queue, through each node in turn.
+    case backlogs
 
     /// These take little time and few keys, so the full mix adds them to the workloads it draws.
-    static let extras: [Feature] = [.fieldTTLs, .channels]
+    static let extras: [Feature] = [.fieldTTLs, .channels, .backlogs]
     static let mains = allCases.filter { !extras.contains($0) }
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
@@ -91,7 +93,7 @@ enum Feature: String, CaseIterable {
             ]
         case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
         // Each of these is a `Routine`.
-        case .leases, .waiters, .jobs, .caches, .fieldTTLs, .channels: []
+        case .leases, .waiters, .jobs, .caches, .fieldTTLs, .channels, .backlogs: []
         }
     }
 
@@ -99,7 +101,7 @@ enum Feature: String, CaseIterable {
     func read(_ key: String) -> [String] {
         switch self {
         case .strings, .bank, .registers, .transfers, .locks, .jobs, .channels: ["GET", key]
-        case .queues, .leases, .waiters: ["LRANGE", key, "0", "-1"]
+        case .queues, .leases, .waiters, .backlogs: ["LRANGE", key, "0", "-1"]
         case .sets, .pairs: ["SMEMBERS", key]
         case .caches: ["DUMP", key]
         case .hashes: ["HVALS", key]

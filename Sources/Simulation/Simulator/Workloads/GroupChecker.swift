@@ -21,6 +21,7 @@ struct GroupChecker {
         guard group.feature != .jobs else { return checkJobs(group) }
         guard group.feature != .caches else { return checkCache(group) }
         guard group.feature != .fieldTTLs else { return checkFields(group) }
+        guard group.feature != .backlogs else { return checkBacklog(group) }
         guard group.feature != .channels else { return }
         acknowledged += group.calls.count(where: \.isAcknowledged)
         checkOrder(group)

@@ -65,7 +65,7 @@ final class SessionWorkloads {
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
             (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
             (.caches, Caches(scene, modes: plan.modes)), (.fieldTTLs, FieldTTLs(scene)),
-            (.channels, Channels(scene)),
+            (.channels, Channels(scene)), (.backlogs, Backlog(scene)),
         ]
         routines = all.filter { plan.features.contains($0.feature) }
     }

@@ -135,6 +135,7 @@ final class SessionHarness: ClientHost {
     var now: Now { loop.now }
 
     func canReach(_ node: NodeNumber) -> Bool { true }
+    func fitness(of node: NodeNumber) -> Fitness { .serving }
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func submit(_ request: consuming Request) { requests.append(request) }
     func intents(of id: TransactionID) -> [TransactionDecision.Write] { storedIntents }

@@ -18,6 +18,8 @@ struct WriteOutlook {
     private let unreached: PlaceSet
     /// The reachable fallback nodes; none if the value is too large for a hint.
     private var fallbacks: [NodeNumber] = []
+    /// How many of them may count.
+    private let fallbacksMax: Int
     private let full: FullPeers
     private let hasReserve: Bool
     /// Set if the write needs a majority in each region, with those replicas that can be reached.
@@ -30,6 +32,9 @@ struct WriteOutlook {
     ) {
         (self.request, self.needs, self.replicas) = (request, needs, replicas)
         unreached = context.routing.unreachedPlaces(of: replicas)
+        let bounded = request.consistency.bounded(by: replicas.primaries)
+        fallbacksMax = context.fallbacksAllowed(
+            inQuorumOf: max(bounded.w, bounded.dw), request.key, replicas)
         full = context.fullPeers
         if let remote = replicas.remote, remote.areAwaited(isEach: request.consistency.isEach) {
             let reached = remote.groups.joined().filter {
@@ -86,7 +91,8 @@ struct WriteOutlook {
         if let (count, required) = regionShortfall(without: []) {
             return CoordinationError.noRegionQuorum(count, of: required, .notDone)
         }
-        return request.writeShortfall(replicas, unreached, fallbacks: fallbacks.count).map {
+        let count = min(fallbacks.count, fallbacksMax)
+        return request.writeShortfall(replicas, unreached, fallbacks: count).map {
             CoordinationError.unreachable(
                 $0.stored, of: $0.required, arePrimaries: $0.kind == .primaries)
         }
@@ -107,7 +113,7 @@ struct WriteOutlook {
 
     private var hintKeepers: Int {
         let refusing = needs.space == .deletion ? full.exhausted : full.low
-        return fallbacks.count { !refusing.contains($0) }
+        return min(fallbacks.count { !refusing.contains($0) }, fallbacksMax)
     }
 
     private func isAttainable(without nodes: [NodeNumber], fallbacks: Int) -> Bool {

@@ -33,6 +33,9 @@ extension Coordination {
         {
             return
         }
+        if context.routing.hasUnreachable, command.request.operation.kind == .readModifyWrite {
+            Self.countIfSloppy(command.request, replicas, &context)
+        }
         switch consume evaluation {
         case .write(let reply, let mutation):
             write(mutation, reply, for: command, handle, replicas, &store, &context)
@@ -64,6 +67,17 @@ extension Coordination {
             if injected(.repliesBeforeSync) { hold.isDurable = false }
             respond(to: origin, reply, after: context.batches.left(of: hold), &context)
         }
+    }
+
+    /// Without a majority, an ordered key's command may conflict with one that it cannot see.
+    @inline(never)
+    private static func countIfSloppy(
+        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) {
+        guard request.operation.readsReplicas, context.isOrdered(request.key),
+            context.routing.isMajorityGone(replicas)
+        else { return }
+        context.counters.sloppyCommands += 1
     }
 
     /// Whether the reply has to wait for a batch.

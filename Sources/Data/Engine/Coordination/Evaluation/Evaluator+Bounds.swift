@@ -10,15 +10,17 @@ extension Evaluator {
     /// Replies 1 if it deletes the key. The bound may have gone while the request waited.
     @inline(never)
     static func evict(
-        _ key: ObjectKey, _ object: Object, version: UInt64, _ context: inout ShardContext
+        _ key: ObjectKey, _ object: Object, version: UInt64?, _ context: inout ShardContext
     ) -> Evaluation {
         guard let bound = context.bounds.index(of: key), context.bounds.all[bound].bound.evicts,
-            object.isLive(nowMs: context.ttlClockMs), object.lastingFingerprint == version
+            object.isLive(nowMs: context.ttlClockMs),
+            version == nil || version == object.lastingFingerprint
         else { return .reply(.integer(0)) }
         return .write(.integer(1), .plain(.delete))
     }
 
-    /// Notes the use of the key, and refuses a write that adds data to a full bound.
+    /// Notes the use of the key. Refuses a write that adds data to a full bound, or that would make
+    /// its key larger than the whole bound.
     @inline(never)
     static func applyBound(
         to evaluation: Evaluation, of request: Request, on object: borrowing Object,
@@ -26,17 +28,32 @@ extension Evaluator {
     ) -> Evaluation {
         if case .reply(_, isFound: false) = evaluation { return evaluation }
         guard let bound = context.bounds.index(of: request.key) else { return evaluation }
-        let isTooLarge = request.operation.payloadSize > context.bounds.all[bound].bound.sizeMax
-        if context.bounds.all[bound].isFull || isTooLarge,
-            case .write(_, let mutation) = evaluation,
-            adds(mutation, of: request.operation, to: object, nowMs: context.ttlClockMs)
-        {
-            return .reply(TransactionStep.boundExceeded)
+        if case .write(_, let mutation) = evaluation {
+            let (entry, nowMs) = (context.bounds.all[bound], context.ttlClockMs)
+            let isRefused =
+                entry.isFull && adds(mutation, of: request.operation, to: object, nowMs: nowMs)
+                || exceeds(entry.bound.sizeMax, mutation, of: request, object, nowMs: nowMs)
+            if isRefused { return .reply(TransactionStep.boundExceeded) }
         }
         if context.bounds.all[bound].bound.evicts, request.operation.countsAsAccess {
             context.bounds.all[bound].uses.note(request.key.position)
         }
         return evaluation
+    }
+
+    /// Whether the write's result is larger than `sizeMax`. Consumers are never refused.
+    private static func exceeds(
+        _ sizeMax: Int, _ mutation: ObjectMutation, of request: Request, _ object: borrowing Object,
+        nowMs: UInt64
+    ) -> Bool {
+        guard WriteNeeds(mutation, of: request.operation).space == .growth else { return false }
+        let room = sizeMax - request.key.bytes.count
+        switch mutation {
+        case .plain(.assign(let value, _, _)), .dynamo(let value?, _): return value.count > room
+        case .plain(let plain): return object.wouldExceed(room, after: plain, nowMs: nowMs)
+        case .imported(let imported): return imported.payloadSize > room
+        case .dynamo(nil, _), .probe: return false
+        }
     }
 
     private static func adds(

@@ -21,6 +21,8 @@ struct ForwardRequest: InFlight {
     /// A write whose connection broke: it may still run until `endsNs`.
     var isLost = false
     var refusedBy: [NodeNumber] = []
+    /// Whether one of them has refused it for its disk.
+    var lackedSpace = false
     /// Whether a node has refused it as late, or for an old epoch. That allows one retry.
     var wasLate = false
 

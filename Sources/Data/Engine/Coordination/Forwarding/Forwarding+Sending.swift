@@ -28,7 +28,13 @@ extension Forwarding {
                 for: head, queues[lane].batch.coordinator, conditions, &logs, &queues, &context)
         else {
             if queues[head].forward == 0 { context.counters.forwards += 1 }
-            replies.rejectUnasked(dequeue(head, &queues), mayHaveRun: false, &context)
+            let lackedSpace = requests.look(queues[head].forward) { $0?.lackedSpace ?? false }
+            let command = dequeue(head, &queues)
+            if lackedSpace, command.request.operation.kind != .read {
+                replies.respond(to: command.request.origin, CoordinationError.diskFull, &context)
+            } else {
+                replies.rejectUnasked(command, mayHaveRun: false, &context)
+            }
             return false
         }
         queues.park(lane, .forwardedBatch)
@@ -66,7 +72,7 @@ extension Forwarding {
         send(id, to: node, &queues, &context)
     }
 
-    /// The fastest reachable primary, or else fallback, that has not refused the command.
+    /// The fittest and fastest primary, or else fallback, that has not refused the command.
     private mutating func coordinator(
         for id: EntryID, _ preferred: NodeNumber?, except slow: NodeNumber? = nil,
         _ conditions: NodeConditions, _ logs: inout PartitionLogs, _ queues: inout KeyQueues,
@@ -77,30 +83,28 @@ extension Forwarding {
             // A second node would run for leader.
             return slow == nil ? logs.presumedLeader(of: partition, conditions, &context) : nil
         }
-        let replicas = context.routing.replicas(of: queues[id].command.request.key)
+        let key = queues[id].command.request.key
+        let replicas = context.routing.replicas(of: key)
         var order = latencies.order(of: replicas, from: 0, doesFade: true, &context)
-        if order.count == 0 {
+        if order.count == 0, context.isSloppy(key, replicas) {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
         // A slot's transactions are isolated only at one coordinator.
         if queues[id].command.request.operation.isTransaction { order = order.inPreferenceOrder }
         let isBegin = queues[id].command.request.locking == .claims
-        var (best, full): (NodeNumber?, NodeNumber?)
+        var best: (node: NodeNumber?, fitness: Fitness) = (nil, .unreachable)
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]
             guard node != slow, !hasRefused(queues[id].forward, node) else { continue }
-            // Only as a last resort: it still takes transactions that add no data.
-            if isBegin,
-                branchHosts.isFull(node, nowNs: context.now.monotonicNs)
-                    || context.fullPeers.low.contains(node)
-            {
-                full = full ?? node
-                continue
+            var fitness = context.routing.fitness(of: node)
+            if isBegin, branchHosts.isFull(node, nowNs: context.now.monotonicNs) {
+                fitness = max(fitness, .noSpace)
             }
-            if node == preferred { return node }
-            best = best ?? node
+            if fitness < best.fitness || fitness == best.fitness && node == preferred {
+                best = (node, fitness)
+            }
         }
-        return best ?? full
+        return best.node
     }
 
     /// The command's partition, if its key is linearizable.
@@ -236,6 +240,7 @@ extension Forwarding {
                     logs.all[partition.index].avoid(node, untilNs: nowNs + PartitionLogs.refusalNs)
                 } else {
                     forward.refusedBy.append(node)
+                    if refusal == .diskFull { forward.lackedSpace = true }
                 }
                 branchHosts.forget(command.request)
             }

@@ -190,22 +190,13 @@ extension Coordination {
             return step
         }
         let replicas = replicas(of: command.request.key, &context)
+        if context.routing.hasUnreachable, Self.awaitsVerdict(command, replicas, &context) {
+            return .wait(.retry)
+        }
         guard replicas.isServedHere else {
             return attemptElsewhere(command, replicas, turn, &store, &context)
         }
-        if context.isSpaceExhausted, readsElsewhere(command.request, replicas, context) {
-            let connection = ConnectionKey(command.request.origin, command.request.key)
-            return ownWrites.contains(connection) ? .wait(.ownWrite) : .forward
-        }
-        if !store.copies.incoming.isEmpty,
-            store.copies.isFarBehind(command.request.key, context.now),
-            !command.request.isTransactionStep, !command.request.operation.isTransaction,
-            context.routing.canReachPrimary(of: replicas)
-        {
-            if command.request.mayBeForwarded { return .forward }
-            refuse(command.request, CoordinationError.unverified, .unreadable, &context)
-            return .done
-        }
+        if let step = deferIfUnfit(command.request, replicas, &store, &context) { return step }
         guard clockJudgement == .sound else {
             // This replica's intents block their keys until it has recovered them.
             if command.request.mayBeForwarded, command.request.isRecoveryStep,
@@ -238,15 +229,6 @@ extension Coordination {
         guard let handle = found else { return .load(ofHints: false) }
         if awaitsPages(command, handle, &store, &context) { return .wait(.retry) }
         return attempt(command, on: handle, replicas, &store, &context)
-    }
-
-    /// Whether a node without space forwards its client's read: it could not store a newer copy.
-    @inline(never)
-    private func readsElsewhere(
-        _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
-    ) -> Bool {
-        request.mayBeForwarded && request.operation.kind == .read && !request.isTransactionStep
-            && !request.operation.isTransaction && context.routing.canReachPrimary(of: replicas)
     }
 
     /// Continues once the object is in memory.
@@ -306,8 +288,9 @@ extension Coordination {
         }
         // A pipeline that has started on the fallback copy stays there, to see its own writes.
         let hasStarted = turn.handle.map { store.isFallbackCopy($0) } ?? false
-        guard replicas.own != nil, !canForward || hasStarted && !request.operation.isTransaction
-        else {
+        let mayStart = !canForward && context.isSloppy(request.key, replicas)
+        let mayGoOn = hasStarted && !(canForward && request.operation.isTransaction)
+        guard replicas.own != nil, mayStart || mayGoOn else {
             if request.mayBeForwarded { return .forward }
             refuse(request, CoordinationError.topologyChanging, .epoch, &context)
             return .done

@@ -42,9 +42,10 @@ extension Coordination {
             context.isOrdered(request.key) || request.operation.alwaysLocks
         else { return }
         request.locking = .wanted
+        requireMajorityIfStrict(&request, &context)
     }
 
-    /// Transactions on strict keys must meet each other's locks, intents and writes.
+    /// Commands that depend on a strict key must meet each other's locks, intents and writes.
     @inline(never)
     private static func requireMajorityIfStrict(
         _ request: inout Request, _ context: inout ShardContext
@@ -151,14 +152,15 @@ extension Coordination {
         locks.untilNs = context.now.monotonicNs + waitNs
         locks.mode = LockMode(
             isExclusive: false, locks.arbiterNodes(of: replicas), claim: request.claim)
-        // A full disk may have refused the previous holder's write.
-        let isArbiterFull =
-            !context.fullPeers.isEmpty
-            && (0..<replicas.holders).contains {
-                locks.arbiters.contains($0) && context.fullPeers.low.contains(replicas.nodes[$0])
-            }
-        locks.orderRequests(
-            own: replicas.own, afterArbiters: request.locksArbiterFirst || isArbiterFull)
+        // An arbiter that lags or is full may lack the previous holder's write.
+        var afterArbiters = request.locksArbiterFirst
+        for place in 0..<replicas.holders
+        where locks.arbiters.contains(place)
+            && context.routing.fitness(of: replicas.nodes[place]) != .serving
+        {
+            afterArbiters = true
+        }
+        locks.orderRequests(own: replicas.own, afterArbiters: afterArbiters)
         locks.followsTransaction =
             lockService.keyLocks.claimCount > 0
             && lockService.keyLocks.claimsEndNs(on: request.key) != nil
@@ -261,7 +263,7 @@ extension Coordination {
         continueRead(id, with: effect, &store, &context)
     }
 
-    /// A reachable replica has not shown its copy: it is unverified, corrupt or overloaded. If the
+    /// A reachable replica has not shown its copy: it is catching up, corrupt or overloaded. If the
     /// round has relied on it, the commands try again in one that does not.
     mutating func noteMissingCopy(of node: NodeNumber, in id: UInt64) {
         guard let round = reads.rounds[id], round.isAwaitingLocks, round.locks.reliesOnArbiter,
@@ -287,7 +289,7 @@ extension Coordination {
         for place in 0..<round.replicas.holders
         where silent.contains(place) && place != round.replicas.own {
             let node = round.replicas.nodes[place]
-            stalledPeers.add(node, owing: id, on: round.key, nowNs: context.now.monotonicNs)
+            stalledPeers.add(node, owing: id, on: round.key, &context)
             context.noteTimeout(of: node)
             if round.locks.arbiters.contains(place) { hasLostArbiter = true }
         }
@@ -379,7 +381,7 @@ extension Coordination {
         }
         let waitNs = context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
         if context.routing.canReach(node), nowNs >= (arrivals.min() ?? nowNs) + waitNs {
-            stalledPeers.add(node, owing: id, on: round.key, nowNs: nowNs)
+            stalledPeers.add(node, owing: id, on: round.key, &context)
         }
         return true
     }

@@ -104,6 +104,12 @@ struct KeyLocks: Sendable {
         } ?? false
     }
 
+    func isExclusive(_ owner: Owner, on key: ObjectKey) -> Bool {
+        locks.index(of: key).map {
+            locks.values[$0].contains { $0.owner == owner && $0.isExclusive }
+        } ?? false
+    }
+
     func contains(_ owner: Owner, on key: ObjectKey) -> Bool {
         locks.index(of: key).map { locks.values[$0].contains { $0.owner == owner } } ?? false
     }

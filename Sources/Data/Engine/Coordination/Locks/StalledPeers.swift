@@ -31,11 +31,14 @@ struct StalledPeers: Sendable {
 
     func contains(_ node: NodeNumber) -> Bool { peers.contains { $0.node == node && $0.isStalled } }
 
-    mutating func add(_ node: NodeNumber, owing request: UInt64, on key: ObjectKey, nowNs: UInt64) {
+    mutating func add(
+        _ node: NodeNumber, owing request: UInt64, on key: ObjectKey, _ context: inout ShardContext
+    ) {
         guard !contains(node) else { return }
-        remove(node)
-        let dueNs = nowNs + Self.probePeriodNs
+        peers.removeAll { $0.node == node }
+        let dueNs = context.now.monotonicNs + Self.probePeriodNs
         peers.append(Peer(node: node, key: key, request: request, dueNs: dueNs, isStalled: true))
+        context.routing.update(node) { $0.isStalled = true }
     }
 
     /// Probes the replicas whose locks the round awaits. Returns whether one of them is stalled.
@@ -54,21 +57,30 @@ struct StalledPeers: Sendable {
         return nodes.contains(where: contains)
     }
 
-    mutating func noteResponse(to request: UInt64?, from node: NodeNumber) {
-        peers.removeAll { $0.node == node && $0.request == request }
+    mutating func noteResponse(
+        to request: UInt64?, from node: NodeNumber, _ context: inout ShardContext
+    ) {
+        guard peers.contains(where: { $0.node == node && $0.request == request }) else { return }
+        remove(node, &context)
     }
 
-    mutating func remove(_ node: NodeNumber) { peers.removeAll { $0.node == node } }
+    mutating func remove(_ node: NodeNumber, _ context: inout ShardContext) {
+        peers.removeAll { $0.node == node }
+        context.routing.update(node) { $0.isStalled = false }
+    }
 
     mutating func tick(_ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
-        peers.removeAll { $0.dueNs <= nowNs && !context.routing.canReach($0.node) }
+        for peer in peers where peer.dueNs <= nowNs && !context.routing.canReach(peer.node) {
+            remove(peer.node, &context)
+        }
         for (index, peer) in peers.enumerated() where peer.dueNs <= nowNs {
             if peer.isStalled {
                 peers[index].request = sendProbe(to: peer.node, peer.key, fingerprint: 0, &context)
             } else {
                 context.counters.lockTimeouts += 1
                 context.noteTimeout(of: peer.node)
+                context.routing.update(peer.node) { $0.isStalled = true }
             }
             (peers[index].isStalled, peers[index].dueNs) = (true, nowNs + Self.probePeriodNs)
         }

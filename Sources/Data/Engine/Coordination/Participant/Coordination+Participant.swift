@@ -23,9 +23,14 @@ extension Coordination {
                 replicas.primaries
                 - context.routing.unreachedPlaces(of: replicas).count(below: replicas.primaries)
             let (size, isSpilled) = store.withEntry(handle) { (Int($0.size), $0.spill != nil) }
-            if !replicas.isHeldHere
-                || reachable < request.consistency.bounded(by: replicas.primaries).r
+            let r = request.consistency.bounded(by: replicas.primaries).r
+            if reachable < r,
+                context.fallbacksAllowed(inQuorumOf: r, request.key, replicas) < r - reachable
             {
+                // Key by key it would fail too, but only after writing other keys.
+                let error = CoordinationError.unreachable(reachable, of: r, arePrimaries: false)
+                rejectForQuorum(request.origin, error, &context)
+            } else if !replicas.isHeldHere || reachable < r {
                 respond(to: request.origin, TransactionStep.unavailable, &context)
             } else if !lockService.rejectIfBusy(request, &logs, &replies, &context),
                 replies.admitValue(of: size, isSpilled: isSpilled, request, &context),

@@ -57,7 +57,7 @@ extension Coordination {
         if findings.isUncertain, round.heldUntilNs != 0, context.isOrdered(round.key) {
             for node in round.awaitedPrimaries(except: context.routing.node) {
                 context.counters.lockTimeouts += 1
-                stalledPeers.add(node, owing: id, on: round.key, nowNs: nowNs)
+                stalledPeers.add(node, owing: id, on: round.key, &context)
             }
         }
         _ = writes.rounds.update(id) { $0.isHeld = false }

@@ -107,8 +107,8 @@ extension Coordination {
         return true
     }
 
-    /// Chooses the replicas to ask, fastest first. Fallbacks make up for unreachable primaries:
-    /// they respond from their hints, and count for r but not for pr.
+    /// Chooses the replicas to ask, fittest and fastest first. Fallbacks may make up for primaries
+    /// that are gone: they respond from their hints, and count for r but not for pr.
     @inline(__always)
     private mutating func planRead(
         for id: EntryID, _ bounded: Consistency, isUnknown: Bool, _ replicas: ReplicaSet,
@@ -127,7 +127,10 @@ extension Coordination {
             if isUnknown || mayWrite && order.count > 0 { r = max(r, 2) }
         }
         if 1 + order.count < r {
-            for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
+            let key = queues[id].command.request.key
+            for place in context.fallbacksToRead(inQuorumOf: bounded.r, key, replicas) {
+                order.append(place)
+            }
             r = max(bounded.r, min(r, 1 + order.count))
         }
         if injected(.readsBelowQuorum) { (r, pr) = (max(1, r - 1), pr > 1 ? pr - 1 : pr) }

@@ -73,14 +73,14 @@ extension Coordination {
         if case .ask = next { ask(place, of: id, &store, &context) }
     }
 
-    /// Lets a round ask fallbacks once no primary is left to ask.
+    /// Lets a round ask the fallbacks that may count, once no primary is left to ask.
     mutating func addFallbacks(to id: UInt64, _ context: inout ShardContext) {
         _ = reads.rounds.update(id) { round in
             guard !round.isDetached, !round.hasFallbacks, !round.quorum.canAskMore else { return }
-            round.hasFallbacks = true
-            for place in context.routing.reachableFallbacks(of: round.replicas) {
-                round.quorum.append(place)
-            }
+            let places = context.fallbacksToRead(
+                inQuorumOf: round.consistency.r, round.key, round.replicas)
+            round.hasFallbacks = !places.isEmpty
+            for place in places { round.quorum.append(place) }
         }
     }
 
@@ -110,6 +110,10 @@ extension Coordination {
             {
                 return
             }
+            if round.replicas.isHeldHere, !store.isCorrupt(round.handle) {
+                store.noteLag(behind: CellSource(key: round.key, node: node), context)
+            }
+            guard !abandonIfCatchingUp(id, &store, &context) else { return }
         case .delta(var delta):
             let fingerprint = delta.fingerprint
             // The hints of a fallback with a restored directory may hold purged values.
@@ -145,7 +149,8 @@ extension Coordination {
         // This trial can spend the pass. The write is then postponed and repairs nothing, so
         // without a repair every later round would end the same way.
         if case .write = Evaluator.evaluate(request, handle: round.handle, &store, &context),
-            !isTooHeavyForPass(first, round.handle, &store, &context)
+            !isTooHeavyForPass(first, round.handle, &store, &context),
+            canReplicate(request, in: round, behind: behind, &store, &context)
         {
             return finishRead(id, isReplicated: false, &store, &context)
         }
@@ -168,6 +173,28 @@ extension Coordination {
         context.counters.repairs += UInt64(behind.count)
         reads.hedgeTimes.schedule(id, atNs: nowNs + ReadRound.slowRepairNs, nowNs: nowNs)
         continueRead(id, with: next, &store, &context)
+    }
+
+    /// Whether the request's write can reach its quorum without a repair. The write of a large
+    /// collection is a patch, which a replica that is far behind cannot store. A pop would then
+    /// fail after it has taken its element.
+    private mutating func canReplicate(
+        _ request: Request, in round: ReadRound, behind: PlaceSet, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        if injected(.writesBesideLaggingReplica) { return true }
+        let replicas = round.replicas
+        var (ready, isAnyFar) = (0, false)
+        for place in 0..<replicas.primaries where round.quorum.isCounted(place) {
+            if behind.contains(place),
+                store.isFarBehind(round.fingerprint(at: place), round.handle, context)
+            {
+                isAnyFar = true
+            } else if context.routing.fitness(of: replicas.nodes[place]) != .unreachable {
+                ready += 1
+            }
+        }
+        return !isAnyFar || ready >= request.consistency.bounded(by: replicas.primaries).w
     }
 
     /// Repairs a replica that has responded after the merge.
@@ -194,8 +221,7 @@ extension Coordination {
             && 1 + context.countPeersWithSpace(in: round.replicas)
                 < max(round.consistency.r, round.consistency.pr)
         for place in 0..<round.replicas.primaries where behind.contains(place) {
-            let theirs =
-                round.differing.last { $0.place == place }?.fingerprint ?? round.fingerprint
+            let theirs = round.fingerprint(at: place)
             let message = PeerMessage.write(
                 id: id, key: PeerKey(round.key), wantsDurability: false,
                 record: store.record(of: merged.object, in: round.handle, for: theirs, context),
@@ -268,8 +294,10 @@ extension Coordination {
     }
 
     /// Rejects the served commands that need the read. The others go on without it.
-    private mutating func failRead(
-        _ id: UInt64, _ shortfall: ReadQuorum.Shortfall, _ store: inout ReplicaStore,
+    ///
+    /// - Parameter shortfall: nil to reject none: all are attempted again.
+    mutating func failRead(
+        _ id: UInt64, _ shortfall: ReadQuorum.Shortfall?, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
         let result = reads.end(
@@ -278,7 +306,7 @@ extension Coordination {
         let isLogged = logs.reads.removeValue(forKey: id) != nil
         forEachServedLane(of: result.queue) { this, lane in
             var next = this.queues[lane].commands.first
-            while let id = next, this.queues.isServed(id) {
+            while let shortfall, let id = next, this.queues.isServed(id) {
                 next = this.queues.next(after: id)
                 guard this.queues[id].command.request.needsRead(result.replicas) else { continue }
                 this.rejectRead(this.dequeue(id), shortfall, result.replicas, &context)

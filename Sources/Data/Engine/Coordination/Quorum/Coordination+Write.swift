@@ -169,8 +169,11 @@ extension Coordination {
     ) {
         if !remoteWrites.isEmpty, noteInRegions(id, isStored: true, by: node, &context) { return }
         let isPlain = !hasReported && node != context.routing.node
+        let hasFallbacks = writes.rounds.look(id) { $0?.fallbacks.isEmpty == false }
+        let counts = !hasFallbacks || countIfFallback(node, in: id, &context)
         updateWrite(id, &store, &context) { round in
             guard let place = round.place(of: node) else { return .none }
+            guard counts else { return round.quorum.apply(.failed(place)) }
             if isPlain, place < round.replicas.primaries, round.quorum.isPending(place) {
                 round.plainAcknowledgements += 1
             }

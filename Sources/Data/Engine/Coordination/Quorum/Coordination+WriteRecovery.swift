@@ -76,6 +76,24 @@ extension Coordination {
         updateWrite(id, &store, &context) { $0.quorum.apply(.failed(place)) }
     }
 
+    /// Returns false if the node has stored a hint that may not count towards the write's quorum.
+    @inline(never)
+    mutating func countIfFallback(_ node: NodeNumber, in id: UInt64, _ context: inout ShardContext)
+        -> Bool
+    {
+        writes.rounds.update(id) { round in
+            guard let place = round.place(of: node), place >= round.replicas.holders,
+                round.quorum.isPending(place)
+            else { return true }
+            let requirement = round.quorum.requirement
+            let allowed = context.fallbacksAllowed(
+                inQuorumOf: max(requirement.w, requirement.dw), round.key, round.replicas)
+            guard round.countedFallbacks < allowed else { return false }
+            round.countedFallbacks += 1
+            return true
+        } ?? true
+    }
+
     /// Keeps a hint here for each replica that has not responded.
     mutating func keepHints(
         of round: WriteRound, hasTimedOut: Bool = false, _ context: inout ShardContext

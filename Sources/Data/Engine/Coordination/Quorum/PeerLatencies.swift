@@ -62,11 +62,11 @@ struct PeerLatencies: Sendable {
 
     // MARK: Replica selection
 
-    /// Exceeds any cost that comes from latency and outstanding requests.
-    private static let suspectCost: UInt64 = 1 << 61
+    /// Of latency and outstanding requests. Each step down in fitness costs four times as much.
+    private static let costMax: UInt64 = 1 << 52
 
-    /// The other reachable primaries, cheapest first and suspected ones last. Costs within a factor
-    /// of two count as equal, so that a healthy cluster's load stays spread.
+    /// The other reachable primaries, fittest first and then cheapest. Costs within a factor of two
+    /// count as equal, so that a healthy cluster's load stays spread.
     ///
     /// Among equal replicas, a read prefers one that this pass has asked already: one more message
     /// in a frame costs much less than another frame.
@@ -81,15 +81,16 @@ struct PeerLatencies: Sendable {
         var start = start
         for place in 0..<count where place != replicas.own {
             let node = replicas.nodes[place]
-            guard context.routing.canReach(node) else { continue }
+            let fitness = context.routing.fitness(of: node)
+            guard fitness != .unreachable else { continue }
             let index = Int(node.rawValue)
             var cost =
                 doesFade ? peers[index].fadingCost(nowNs: nowNs) : peers[index].cost(nowNs: nowNs)
             if lastPasses[index].pass == context.pass {
                 (cost, start) = (lastPasses[index].cost, place)
             }
-            costs[place] =
-                (context.routing.isSuspect(node) ? Self.suspectCost : 0) + min(cost, 1 << 59)
+            let penalty = fitness == .serving ? 0 : Self.costMax << (2 * fitness.rawValue)
+            costs[place] = penalty + min(cost, Self.costMax)
         }
         var list = PlaceList()
         if count == 3, let own = replicas.own, own < 3 {

@@ -149,6 +149,11 @@ struct ReadRound: InFlight {
         return askedAtStart.contains(place) ? startedNs : nil
     }
 
+    /// The digest of the copy that the place has last shown.
+    func fingerprint(at place: Int) -> UInt64 {
+        differing.last { $0.place == place }?.fingerprint ?? fingerprint
+    }
+
     /// The primaries that have responded with less than `merged`.
     func places(behind merged: ObjectSnapshot) -> PlaceSet {
         var behind = PlaceSet()

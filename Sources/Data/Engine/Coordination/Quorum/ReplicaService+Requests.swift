@@ -69,6 +69,9 @@ extension ReplicaService {
         case .write(var write):
             let refusals = context.counters.refusals
             guard !Self.take(write, handle: handle, &store, &context) else {
+                if context.counters.refusals != refusals, ObjectPatch.isPatch(write.record) {
+                    Self.noteMissed(write, handle, &store, context)
+                }
                 // Coordinators do not count on a replica below its disk floor.
                 if !lockService.intents.isEmpty,
                     context.counters.refusals == refusals || context.isSpaceLow
@@ -84,7 +87,9 @@ extension ReplicaService {
                 && storeWaiters.awaitCells(
                     for: .write(write), bytes: write.record.count, of: handle, from: write.node,
                     &store, &context)
-            if !isWaiting { context.refuse(write.id, .overloaded, write.link) }
+            guard !isWaiting else { return }
+            Self.noteMissed(write, handle, &store, context)
+            context.refuse(write.id, .overloaded, write.link)
         case .cellQuery(let link, let id, let query):
             Self.sendCells(query, id, handle: handle, link: link, &store, &context)
         case .check(let link, let id, let fingerprint, let sinceNs):
@@ -104,10 +109,38 @@ extension ReplicaService {
             {
                 return context.refuse(id, .locked, link)
             }
+            if store.hasLaggingKeys, case let key = store.withEntry(handle, { $0.key }),
+                lockService.keyLocks.isExclusive(.init(round: id, link: link), on: key),
+                Self.withholdsCopy(of: key, &store, &context)
+            {
+                return context.refuse(id, .unreadable, link)
+            }
             Self.compare(
                 fingerprint, sinceNs: sinceNs, id, handle: handle, link: link, &store, &context)
         case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
         }
+    }
+
+    @inline(never)
+    private static func noteMissed(
+        _ write: StoreWaiters.PeerWrite, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: borrowing ShardContext
+    ) {
+        let key = store.withEntry(handle) { $0.key }
+        store.noteLag(behind: CellSource(key: key, node: write.node), context)
+    }
+
+    /// Whether an arbiter grants its lock without showing its copy, which the round would rely on
+    /// for the previous holder's write. If the others are no majority, that write needed this
+    /// replica, and so does the round.
+    @inline(never)
+    private static func withholdsCopy(
+        of key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        if injected(.trustsLaggingArbiter) { return false }
+        let replicas = context.routing.replicas(of: key)
+        return store.mayLackWrite(of: key, context)
+            && 2 * context.routing.countPeers(in: replicas, asFitAs: .noSpace) > replicas.primaries
     }
 
     // MARK: Hints

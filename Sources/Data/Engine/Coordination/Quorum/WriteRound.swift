@@ -76,6 +76,8 @@ struct WriteRound: InFlight {
     var heldUntilNs: UInt64 = 0
     /// Fallbacks that were asked to keep a hint. Their places follow those of the holders.
     var fallbacks: [(node: NodeNumber, target: NodeNumber)] = []
+    /// Those of them that have counted towards the quorum.
+    var countedFallbacks: UInt8 = 0
 
     var startedNs: UInt64 { recipients.arrivedNs }
     var isAnswered: Bool { quorum.isDecided && !isHeld }

@@ -54,6 +54,7 @@ struct AntiEntropy: MaintenanceJob {
     var requests = RequestTable<Pending>(.exchange)
     var running: [RunningExchange] = []
     var turns = ComparisonTurns()
+    var catchUp = CatchUp()
     private var backlogs = HintBacklogs()
     /// As other jobs have reported them. Looked up, never iterated.
     private(set) var lags: [PartitionID: PurgeLag] = [:]
@@ -83,6 +84,7 @@ struct AntiEntropy: MaintenanceJob {
             urgent.removeLast()
             if !pairs.all[index].isInFlight { beginExchange(index, &store, &context) }
         }
+        if scheduleCatchUp(&store, &context) { visitsSinceDue = 0 }
         let count = pairs.all.count
         let visits = visitsSinceDue < count ? Self.pairsPerTick : Self.pairsPerTick / 8
         var hasRoom = self.hasRoom
@@ -243,6 +245,7 @@ struct AntiEntropy: MaintenanceJob {
         let nowNs = context.now.monotonicNs
         context.counters.exchangesEqual += 1
         pairs.all[index].noteEqual(asOf: startNs)
+        noteCaughtUp(with: index, asOf: startNs, context.routing)
         let pair = pairs.all[index]
         if let source = lags[pair.partition]?.source, source.peer == pair.peer {
             // Nothing is here that was purged there.
@@ -309,6 +312,7 @@ struct AntiEntropy: MaintenanceJob {
         requests.cancel { _ in true }
         (running, urgent, awaitedSinceNs, turns) = ([], [], [:], ComparisonTurns())
         lags = split.copyToParts(lags)
+        catchUp.split(split)
         pairs.all = pairs.all.flatMap { $0.split(split) }.sorted { $0.partition < $1.partition }
     }
 

@@ -15,7 +15,8 @@ internal import MartletRecords
 struct EvictionIndex: Sendable {
     struct Candidate: Sendable {
         let key: ObjectKey
-        let version: UInt64
+        /// Nil to evict the key even if it has changed.
+        var version: UInt64?
         let size: Int
     }
 

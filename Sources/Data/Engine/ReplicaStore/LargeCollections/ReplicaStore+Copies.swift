@@ -72,6 +72,9 @@ struct CollectionCopies: Sendable {
         }
     }
 
+    /// Whether some key has been arriving for long, and this region's quorums miss it here.
+    func isFarBehind(_ now: Now) -> Bool { incoming.contains { isFarBehind($0.key, now) } }
+
     /// Whether the key has been arriving from another replica for long.
     func isFarBehind(_ key: ObjectKey, includesRemote: Bool = false, _ now: Now) -> Bool {
         arriving(key, includesRemote: includesRemote)

@@ -33,6 +33,15 @@ struct CellWaiters: Sendable {
 
     func isAwaited(_ source: CellSource) -> Bool { waiting.contains { $0.source == source } }
 
+    @inline(__always) var isFetching: Bool { !waiting.isEmpty }
+
+    func isFetching(_ key: ObjectKey, _ context: borrowing ShardContext) -> Bool {
+        for entry in waiting where entry.source.key == key && !entry.source.isRemote(context) {
+            return true
+        }
+        return false
+    }
+
     mutating func tick(nowNs: UInt64) {
         if !fetched.isEmpty { fetched.removeAll { $0.untilNs <= nowNs } }
     }
@@ -137,6 +146,7 @@ extension ReplicaStore {
                 (source, delta, context.now.monotonicNs + CellWaiters.keptNs))
             outcome = .loaded(handle)
         } else {
+            noteLag(behind: source, context)
             unpin(handle)
         }
         reports.post(LoadResult(key: source.key, outcome: outcome, waiters: waiters), &context)

@@ -94,6 +94,10 @@ struct Spill: Sendable {
         return true
     }
 
+    func reachesBack(to fingerprint: UInt64) -> Bool {
+        state[0].journal.lastIndex { $0.fingerprint == fingerprint } != nil
+    }
+
     /// The patch for a replica that holds an earlier version; nil if the journal lacks it.
     func patch(since fingerprint: UInt64) -> [UInt8]? {
         state[0].journal.lastIndex { $0.fingerprint == fingerprint }.flatMap(patch(fromStep:))

@@ -47,10 +47,10 @@ struct Routing: Sendable {
     var unverified = UnverifiedPartitions()
     /// Members that were declared lost. Ascending.
     private var lost: [NodeNumber]
-    /// By node number: whether a connection to it is open.
-    private var isLinked: [Bool] = []
-    /// By node number: the failure detector's verdict; alive by default.
-    private var verdicts: [Liveness] = []
+    /// By node number.
+    private var states: [MemberState] = []
+    /// Whether some member cannot be reached. Most requests need not look any closer.
+    private(set) var hasUnreachable = false
 
     init(node: NodeNumber, _ topology: Topology) {
         self.node = node
@@ -72,6 +72,7 @@ struct Routing: Sendable {
         sets = Array(repeating: nil, count: table.partitioning.count)
         tiers = topology.tiers
         findShares()
+        findUnreachable()
     }
 
     private enum NarrowKeys: Hashable {
@@ -214,6 +215,7 @@ struct Routing: Sendable {
         lost = topology.members.filter(\.isLost).map(\.number)
         tiers = topology.tiers
         findShares()
+        findUnreachable()
         return change
     }
 
@@ -482,29 +484,51 @@ struct Routing: Sendable {
 
     // MARK: Reachability
 
-    mutating func setReachable(_ node: NodeNumber, _ isUp: Bool) {
+    @inline(__always)
+    func state(of node: NodeNumber) -> MemberState {
         let index = Int(node.rawValue)
-        while isLinked.count <= index { isLinked.append(false) }
-        isLinked[index] = isUp
+        return index < states.count ? states[index] : MemberState()
     }
 
-    mutating func judge(_ node: NodeNumber, _ liveness: Liveness) {
+    mutating func update(_ node: NodeNumber, _ change: (inout MemberState) -> Void) {
         let index = Int(node.rawValue)
-        while verdicts.count <= index { verdicts.append(.alive) }
-        verdicts[index] = liveness
+        while states.count <= index { states.append(MemberState()) }
+        change(&states[index])
+        findUnreachable()
+    }
+
+    /// Makes a condition hold for exactly these nodes.
+    mutating func set(_ condition: WritableKeyPath<MemberState, Bool>, for nodes: [NodeNumber]) {
+        for index in states.indices { states[index][keyPath: condition] = false }
+        for node in nodes { update(node) { $0[keyPath: condition] = true } }
+    }
+
+    private mutating func findUnreachable() {
+        hasUnreachable = members.contains { $0 != node && !canReach($0) }
+    }
+
+    /// A connection to the node has opened or closed.
+    mutating func setReachable(_ node: NodeNumber, _ isUp: Bool) {
+        update(node) { state in
+            state.isLinked = isUp
+            if isUp { state.refusesConnections = false }
+        }
+    }
+
+    /// The node is stopping, or has refused a connection.
+    mutating func noteRefusal(by node: NodeNumber) {
+        update(node) { ($0.isLinked, $0.refusesConnections) = (false, true) }
     }
 
     @inline(__always)
-    func liveness(of node: NodeNumber) -> Liveness {
-        let index = Int(node.rawValue)
-        return index < verdicts.count ? verdicts[index] : .alive
-    }
+    func liveness(of node: NodeNumber) -> Liveness { state(of: node).verdict }
 
     /// Whether a message to the node may be answered: the connection is open, and it is not dead.
     @inline(__always)
-    func canReach(_ node: NodeNumber) -> Bool {
-        let index = Int(node.rawValue)
-        return index < isLinked.count && isLinked[index] && liveness(of: node) != .dead
+    func canReach(_ node: NodeNumber) -> Bool { state(of: node).isReachable }
+
+    func isGone(_ member: NodeNumber) -> Bool {
+        member != node && (state(of: member).isGone || isLost(member) && !canReach(member))
     }
 
     /// Whether the node should be asked only when the others do not suffice.

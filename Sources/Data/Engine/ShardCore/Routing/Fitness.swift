@@ -1,0 +1,86 @@
+internal import MartletEssentials
+internal import MartletMembership
+
+/// How well a node can serve as a replica, best first.
+///
+/// Everything that chooses among replicas uses it: reads, forwarding, homes, log leaders, `/ready`
+/// and Sentinel. It chooses whom to ask, and never shrinks a quorum.
+public enum Fitness: UInt8, Comparable, Sendable {
+    case serving
+    /// It is known to lack writes: it is copying a collection, or has yet to be compared.
+    case catchingUp
+    /// It is below its disk floor.
+    case noSpace
+    /// It leaves probes unanswered, or its disk hangs.
+    case stalled
+    case unreachable
+
+    /// Of a node that can be reached. The worst condition decides.
+    @inline(__always)
+    public init(isStalled: Bool, lacksSpace: Bool, isCatchingUp: Bool) {
+        self = isStalled ? .stalled : lacksSpace ? .noSpace : isCatchingUp ? .catchingUp : .serving
+    }
+
+    public static func < (left: Fitness, right: Fitness) -> Bool { left.rawValue < right.rawValue }
+
+    /// As `/v1/status` shows it.
+    public var name: String {
+        switch self {
+        case .serving: "serving"
+        case .catchingUp: "catching_up"
+        case .noSpace: "no_space"
+        case .stalled: "stalled"
+        case .unreachable: "unreachable"
+        }
+    }
+}
+
+/// What a shard knows of one member's condition. Members announce their own lack of space and of
+/// writes; the rest is observed.
+struct MemberState: Sendable {
+    var isLinked = false
+    /// It has refused a connection or announced its stop, and none has opened since.
+    var refusesConnections = false
+    var verdict = Liveness.alive
+    /// A peer that owes a response for too long; or this node, if its disk hangs.
+    var isStalled = false
+    var lacksSpace = false
+    var isCatchingUp = false
+
+    @inline(__always) var isReachable: Bool { isLinked && verdict != .dead }
+
+    /// A member that is only disconnected may still be serving others.
+    var isGone: Bool { verdict == .dead || refusesConnections }
+}
+
+extension Routing {
+    @inline(__always)
+    func fitness(of member: NodeNumber) -> Fitness {
+        let state = state(of: member)
+        guard state.isReachable || member == node else { return .unreachable }
+        return Fitness(
+            isStalled: state.isStalled || state.verdict == .suspect, lacksSpace: state.lacksSpace,
+            isCatchingUp: state.isCatchingUp)
+    }
+
+    /// How many primaries other than this node are at least so fit.
+    func countPeers(in replicas: ReplicaSet, asFitAs limit: Fitness) -> Int {
+        var count = 0
+        for place in 0..<replicas.primaries
+        where place != replicas.own && fitness(of: replicas.nodes[place]) <= limit {
+            count += 1
+        }
+        return count
+    }
+
+    /// The first of the fittest primaries; nil if none can be reached. A home needs a complete copy
+    /// more than it needs space.
+    func home(among replicas: ReplicaSet) -> NodeNumber? {
+        for wanted in [Fitness.serving, .noSpace, .catchingUp, .stalled] {
+            for place in 0..<replicas.primaries where fitness(of: replicas.nodes[place]) == wanted {
+                return replicas.nodes[place]
+            }
+        }
+        return nil
+    }
+}
