@@ -227,6 +227,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case changesScopeAtOnce
     /// `w=EACH` waits only for the coordinator's region.
     case answersEachLocally
+    /// A `w=EACH` command that changes nothing does not wait for other regions.
+    case skipsRegionsIfUnchanged
     /// A transaction's decision is looked up in the region of the node that asks.
     case decidesInOwnRegion
     /// A read of a key that is about to expire relies on its home's invalidation.

@@ -69,6 +69,9 @@ public final class TransactionStep: Sendable, Equatable {
     /// Whether a `release` replies `lost` if the key has changed under its locks. From feature
     /// level 4 on.
     public let validates: Bool
+    /// Whether a `prepare` of a branch without writes waits until the regions that a write would
+    /// need have what the branch has read. Earlier releases ignore it.
+    public let confirms: Bool
     /// The transaction's clock, for a `run` from feature level 4 on; otherwise 0.
     public let nowMs: UInt64
     public let payloadSize: Int
@@ -87,9 +90,10 @@ public final class TransactionStep: Sendable, Equatable {
 
     public init(
         _ id: TransactionID, _ kind: Kind, usesReserve: Bool = false, validates: Bool = false,
-        nowMs: UInt64 = 0
+        confirms: Bool = false, nowMs: UInt64 = 0
     ) {
         self.validates = validates
+        self.confirms = confirms
         self.nowMs = nowMs
         self.usesReserve = usesReserve
         self.id = id
@@ -129,7 +133,8 @@ public final class TransactionStep: Sendable, Equatable {
         let nowMs = reader.isAtEnd ? nil : try? reader.readVarint()
         self.init(
             id, kind, usesReserve: number == 2 && flags & 1 != 0,
-            validates: number == 5 && flags & 2 != 0, nowMs: nowMs ?? 0)
+            validates: number == 5 && flags & 2 != 0, confirms: number == 3 && flags & 1 != 0,
+            nowMs: nowMs ?? 0)
     }
 
     var access: Operation.Kind { if case .begin = kind { .readModifyWrite } else { .blindWrite } }
@@ -143,7 +148,7 @@ public final class TransactionStep: Sendable, Equatable {
             (number, flags) = (2, usesReserve ? 1 : 0)
             rest = [Array(command.utf8)] + inner.nestedArguments
         // The latter is forwarded only without its branch, and fails like any other step then.
-        case .prepare, .commitTogether: number = 3
+        case .prepare, .commitTogether: (number, flags) = (3, confirms ? 1 : 0)
         case .commit(let record): (number, rest) = (4, record.map { [$0] } ?? [])
         case .release(let mayCommit):
             (number, flags) = (5, (mayCommit ? 1 : 0) | (validates ? 2 : 0))

@@ -318,8 +318,8 @@ struct Coordination: Sendable {
                     wantsDurability: $0.wantsDurability, isLocalWrite: true)
             }
             store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
-        case .missedWrite(let key, let target):
-            store.hints.noteMissedWrite(of: key, by: target, &context)
+        case .missedWrite(let key, let target, let bytes):
+            store.hints.noteMissedWrite(of: key, bytes: bytes, by: target, &context)
         case .copyFailed(let id, let node): noteFailure(of: id, at: node, nil, &store, &context)
         case .ownHintStored(let id, let isDurable):
             noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)

@@ -81,11 +81,17 @@ enum CoordinationError {
         return .error("NOQUORUM", .notDone, "\(count) of \(required) \(noun) can be reached")
     }
 
-    static func noRegionQuorum(_ count: Int, of required: Int, _ outcome: ErrorOutcome) -> Reply {
+    static func noRegionQuorum(_ shortfall: RegionQuorum.Shortfall, _ outcome: ErrorOutcome)
+        -> Reply
+    {
         let state = outcome == .notDone ? "can be reached" : "have stored it"
+        let need =
+            shortfall.quorum == .eachRegion
+            ? "a majority in each region, but in one"
+            : "replicas in two regions, but outside the largest"
         return .error(
             "NOQUORUM", outcome,
-            "the write needs a majority in each region, but in one only \(count) of \(required) "
+            "the write needs \(need) only \(shortfall.count) of \(shortfall.required) "
                 + "replicas \(state)")
     }
 

@@ -14,7 +14,7 @@ enum CoordinationNotice: Sendable {
     case keepHint(
         ObjectKey, record: [UInt8], target: NodeNumber,
         write: (id: UInt64, wantsDurability: Bool)?)
-    case missedWrite(ObjectKey, target: NodeNumber)
+    case missedWrite(ObjectKey, target: NodeNumber, bytes: Int = 0)
     /// A replica's copy could not be completed.
     case copyFailed(read: UInt64, NodeNumber)
     case ownHintStored(write: UInt64, isDurable: Bool)

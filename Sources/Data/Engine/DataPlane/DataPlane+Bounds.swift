@@ -77,7 +77,7 @@ extension DataPlane {
         let replicas = context.routing.replicas(of: key)
         guard replicas.isServedHere, !context.routing.access(to: key).isLogged,
             !coordination.isLeaving,
-            context.routing.regionShortfall(of: replicas, isEach: true) == nil
+            context.routing.regionShortfall(of: replicas, .eachRegion) == nil
         else { return }
         submit(.sweep, on: key, as: .eviction(0), replicas)
     }

@@ -1,16 +1,57 @@
+internal import MartletCommands
 public import MartletEssentials
+public import MartletPeerProtocol
+internal import MartletPlacement
+public import MartletRecords
+internal import MartletReplication
 
 /// What one shard has yet to deliver to a replica in another region.
 public struct RemoteBacklog: Sendable, Equatable {
     public let node: NodeNumber
-    /// Writes in flight, and hints.
+    /// Writes in flight, hints, and the writes that anti-entropy has to deliver.
     public var records = 0
     public var bytes = 0
     /// The age of the oldest write that the node is not known to have; 0 if there is none.
     public var lagMs: UInt64 = 0
 }
 
+/// How a write of one key depends on other regions.
+public struct WriteReach: Sendable, Equatable {
+    public var isGlobal = false
+    /// Whether it needs certain regions, and not just a number of replicas.
+    public var awaitsRegions = false
+    /// Whether it must fail, since too few of the replicas in other regions can be reached.
+    public var isCutOff = false
+
+    public init() {}
+}
+
 extension DataPlane {
+    /// For a key of any shard, by what this one can reach.
+    public mutating func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach {
+        var reach = WriteReach()
+        guard context.routing.regions.areSeveral else { return reach }
+        var request = Request(
+            origin: .client(0), key: key, operation: .set([]), consistency: consistency)
+        Coordination.adaptToRegions(&request, &context)
+        let replicas = context.routing.replicas(of: key)
+        let unreached = context.routing.unreachedPlaces(of: replicas)
+        reach.isGlobal = context.routing.regions.reach(of: key).region == nil
+        reach.awaitsRegions = request.regionQuorum(in: replicas) != nil
+        reach.isCutOff =
+            request.lacksRegion(of: replicas, context)
+            || reach.isGlobal && request.writeShortfall(replicas, unreached, fallbacks: 0) != nil
+        return reach
+    }
+
+    /// Whether the message is a write to another region for which no reply waits.
+    public func isAsynchronous(_ message: PeerMessage, to node: NodeNumber) -> Bool {
+        guard case .write(let id, _, _, _, _, _, _) = message,
+            let entry = coordination.remoteWrites[id]
+        else { return false }
+        return entry.wait == nil && entry.pending.contains(node)
+    }
+
     /// Writes to other regions for which no reply waits. Visits every write in flight.
     package var lingeringRemoteWrites: Int {
         coordination.remoteWrites.all.count { $0.entry.wait == nil }
@@ -23,12 +64,17 @@ extension DataPlane {
         var backlogs = nodes.map { node in
             let hints = store.hints.accounts.summary(of: node)
             let hintMs = hints.oldestMs.map { UInt64(max(0, now.monotonicMs - $0)) } ?? 0
-            let droppedMs = store.hints.accounts.dirty(of: node).map {
-                now.wallMs - min(now.wallMs, store.hints.accounts.account(node, $0).dirtySinceMs)
+            var backlog = RemoteBacklog(
+                node: node, records: hints.records, bytes: hints.bytes, lagMs: hintMs)
+            for partition in store.hints.accounts.dirty(of: node) {
+                let account = store.hints.accounts.account(node, partition)
+                // A restart has forgotten their number.
+                backlog.records += max(1, account.missedRecords)
+                backlog.bytes += account.missedBytes
+                backlog.lagMs = max(
+                    backlog.lagMs, now.wallMs - min(now.wallMs, account.dirtySinceMs))
             }
-            return RemoteBacklog(
-                node: node, records: hints.records, bytes: hints.bytes,
-                lagMs: droppedMs.reduce(hintMs, max))
+            return backlog
         }
         for (_, entry) in coordination.remoteWrites.all {
             let ageMs = (now.monotonicNs - min(now.monotonicNs, entry.sentNs)) / 1_000_000
@@ -39,5 +85,16 @@ extension DataPlane {
             }
         }
         return backlogs
+    }
+}
+
+extension PeerMessage {
+    /// Whether it carries a key's data for a background job, such as the copy of a collection.
+    public var isBackgroundCopy: Bool {
+        if case .differs(let id, _) = self { return BackgroundRequestKind(of: id) != nil }
+        if case .write(let id, _, _, _, _, _, _) = self {
+            return BackgroundRequestKind(of: id) != nil
+        }
+        return false
     }
 }

@@ -164,7 +164,7 @@ struct TransactionCommands: CommandHandler {
             watches: watched.map { (TransactionKey($0.key, in: $1), $0.version) },
             size: queued.size, database: session.options.database, consistency: consistency)
         let script: TransactionScript
-        switch BlockPlan(block, desk.planner) {
+        switch BlockPlan(block, desk.planner, isCutOff: { session.isCutOff($0) }) {
         case .refused(let error): return answer(error)
         case .whole(let whole): script = whole
         case .inParts(let parts, let fallback, let reason):

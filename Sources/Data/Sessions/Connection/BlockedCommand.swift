@@ -118,8 +118,7 @@ final class BlockedCommand {
             switch action {
             case .attempt(let indices, let isRetry):
                 let attempt = plan.attempt(on: indices.map { wait.keys[$0] }, isRetry: isRetry)
-                let isolation = session.desk.planner.plan(
-                    attempt, arguments, size: 0, in: session.options.database)
+                let isolation = session.plan(attempt, arguments, size: 0)
                 progress.plan = session.isolated(attempt, by: isolation, size: 0)
                 if isRetry { restartAccounting() }
                 session.advance(progress, sequence, [])

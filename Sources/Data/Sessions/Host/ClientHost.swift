@@ -32,6 +32,7 @@ public protocol ClientHost: AnyObject {
     func apply(_ event: consuming ShardEvent)
     /// The prepared writes of a transaction that this loop's shard has stored.
     func intents(of id: TransactionID) -> [TransactionDecision.Write]
+    func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach
     var cutState: CutState { get }
     /// Keeps what all shards have written so far, for a backup. `done` runs on any thread.
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void)

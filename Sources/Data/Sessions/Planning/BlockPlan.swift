@@ -54,7 +54,17 @@ enum BlockPlan {
         return part.items.count == requests.count ? part : nil
     }
 
-    init(_ block: Input, _ planner: RequestPlanner) {
+    /// - Parameter isCutOff: see `WriteReach`.
+    init(
+        _ block: Input, _ planner: RequestPlanner,
+        isCutOff: (TransactionKey) -> Bool = { _ in false }
+    ) {
+        func writesCutOffKey() -> Bool {
+            planner.hasRegions
+                && zip(block.commands, block.databases).contains { command, database in
+                    command.mayWrite && command.keys(in: database).contains(where: isCutOff)
+                }
+        }
         let watchMode = planner.strongestMode(of: block.watches.map(\.key))
         let keys = zip(block.commands, block.databases).lazy.flatMap { $0.keys(in: $1) }
         let mode = planner.strongestMode(of: keys)
@@ -67,7 +77,10 @@ enum BlockPlan {
             isWatched || mode != .available
                 || block.commands.contains(where: { $0.id?.runsScript == true })
         else {
-            self = .whole(TransactionScript(block.commands, watched: slots))
+            self =
+                writesCutOffKey()
+                ? .refused(RequestPlanner.cutOff)
+                : .whole(TransactionScript(block.commands, watched: slots))
             return
         }
         let isStrict = planner.hasStrictKey(among: keys)
@@ -99,6 +112,8 @@ enum BlockPlan {
                 isLinearizable
                 ? "on linearizable keys" : isStrict ? "on strict keys" : "after WATCH"
             self = .refused(.error("EXECABORT a block \(subject) must be atomic, but \(reason)"))
+        } else if writesCutOffKey() {
+            self = .refused(RequestPlanner.cutOff)
         } else {
             self = .inParts(
                 script,

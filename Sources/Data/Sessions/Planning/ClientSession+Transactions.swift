@@ -1,5 +1,6 @@
 internal import MartletAccessControl
 internal import MartletCommands
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
@@ -21,7 +22,7 @@ extension ClientSession {
         let words = PendingReplies.Words.list(input.parser.shownWords())
         // In a `MULTI` block that is applied in parts, a blocking command tries its keys once.
         guard let wait = command.wait, transaction.execution == nil else {
-            let plan = desk.planner.plan(command, arguments, size: size, in: options.database)
+            let plan = self.plan(command, arguments, size: size)
             guard case .transaction(let scope) = plan, command.mayRunInTransaction else {
                 return start(isolated(command, by: plan, size: size), words, bytes: size)
             }
@@ -35,6 +36,20 @@ extension ClientSession {
         blocked = waiting
         holdBack()
         waiting.begin()
+    }
+
+    func plan(_ command: MultiKeyPlan, _ arguments: some RequestArguments, size: Int)
+        -> RequestPlanner.Plan
+    {
+        desk.planner.plan(command, arguments, size: size, in: options.database) {
+            isCutOff($0, under: command.consistency)
+        }
+    }
+
+    /// - Parameter wanted: a command's quorums, beyond the connection's.
+    func isCutOff(_ key: TransactionKey, under wanted: ConsistencyOverride? = nil) -> Bool {
+        desk.reach(ofWriteTo: key.objectKey, wanted.map(consistency.overridden) ?? consistency)
+            .isCutOff
     }
 
     /// Runs `command` with the guarantee of its keys' mode, or refuses it.

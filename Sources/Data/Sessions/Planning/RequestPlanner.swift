@@ -43,6 +43,11 @@ final class RequestPlanner {
         let bytes: Int
     }
 
+    /// The reply to a request that would run key by key while a cut fails some of its writes.
+    static let cutOff = Reply.error(
+        "NOQUORUM", .notDone, "a key needs another region, in which too few replicas can be reached"
+    )
+
     /// What they write to one key does not depend on another.
     private static let blindWrites = ["mset", "del", "unlink"].map(CommandID.init(named:))
     /// They make one request for each key.
@@ -81,6 +86,8 @@ final class RequestPlanner {
         }
         if topology.regions.areSeveral { scopes = ScopeRules(topology) }
     }
+
+    var hasRegions: Bool { scopes != nil }
 
     /// Whether a transaction on these keys can be decided in one region of several.
     func areLocal(_ keys: some Sequence<ObjectKey>) -> Bool {
@@ -137,9 +144,10 @@ final class RequestPlanner {
     ///
     /// - Parameter arguments: what `command` was parsed from, including any `DCALL`.
     /// - Parameter size: their bytes.
+    /// - Parameter isCutOff: see `WriteReach`.
     func plan(
         _ command: MultiKeyPlan, _ arguments: some RequestArguments, size: Int,
-        in database: Database
+        in database: Database, isCutOff: (TransactionKey) -> Bool = { _ in false }
     ) -> Plan {
         // A key's queue isolates one operation. An attempt of a blocking command is one operation
         // on each key, in the turn that the key's home has given it, unless it moves an element.
@@ -165,13 +173,16 @@ final class RequestPlanner {
         }
         let mode =
             keys.count > self.bounds.keys ? strongestMode(of: named) : strongestMode(of: keys)
-        guard mode != .available else { return .direct }
+        func unlessCutOff(_ plan: Plan) -> Plan {
+            hasRegions && mayWrite && named.contains(where: isCutOff) ? .refused(Self.cutOff) : plan
+        }
+        guard mode != .available else { return unlessCutOff(.direct) }
         let replacesSource =
             mayWrite && Self.replacesSource(use.spec, keys: named)
         let mustBeAtomic = mode == .linearizable || replacesSource || hasStrictKey(among: named)
         let bounds = mustBeAtomic || Self.writesWhatItReads(use.spec.id) ? bounds : bulkBounds
         guard keys.count <= bounds.keys, size <= bounds.bytes else {
-            guard mustBeAtomic else { return .keyByKey }
+            guard mustBeAtomic else { return unlessCutOff(.keyByKey) }
             let subject =
                 replacesSource
                 ? "that overwrites its source"

@@ -161,7 +161,7 @@ extension Driver {
             }
             let isRefused = writes != nil && error.outcome == .notDone
             // Only a failure during the commit can still leave a part of the transaction.
-            if isRefused, error.code == "NOQUORUM", !mustBeAtomic {
+            if isRefused, error.code == "NOQUORUM", !mustBeAtomic, !needsOtherRegions {
                 return writeUndecided(.noDecision)
             }
             guard retries >= Self.retriesMax else {

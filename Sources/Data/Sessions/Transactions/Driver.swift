@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
@@ -159,7 +160,7 @@ final class Driver {
         case .finished where balance?.mayCommit == false: end(TransactionStep.diskFull)
         case .finished:
             if group.startedCount < group.members.count { dismiss { _ in true } }
-            commit()
+            confirmUnchanged(then: commit)
         }
     }
 
@@ -252,6 +253,10 @@ final class Driver {
 
     private func fallBack(_ fallback: AtomicityFallback, or error: Reply) {
         guard group.first.mayRunUnprotected, !mustBeAtomic else { return end(error) }
+        if group.first.mayWrite {
+            if fallback == .noQuorum, needsOtherRegions { return end(error) }
+            if hasKey(where: \.isCutOff) { return end(RequestPlanner.cutOff) }
+        }
         group.first.session.noteNotAtomic(fallback)
         group.restart()
         releaseAll { self.runUnprotected([]) }

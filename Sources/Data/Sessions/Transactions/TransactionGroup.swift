@@ -27,6 +27,8 @@ final class TransactionGroup {
         /// Whether it may have a branch, and whether that has writes.
         var isHeld = false
         var isDirty = false
+        /// Whether a write command, or a script that may write, has used it. Kept only with regions.
+        fileprivate(set) var isUsedByWriter = false
         /// Whether it was locked after the transaction's clock was read.
         var isLockedLate = false
         /// The last member that has used it, and the last started one that has declared it.
@@ -196,6 +198,9 @@ final class TransactionGroup {
                 isSerial = true
                 return .outOfOrder
             }
+            if desk.planner.hasRegions, transaction.mayWrite {
+                noteWriters(among: requests, of: command, isScript: transaction.script != nil)
+            }
         }
         active.append(index)
         if isSerial || !transaction.body.isAtLastStep {
@@ -214,6 +219,15 @@ final class TransactionGroup {
         transaction.script?.chargeMemory()
         return members.count > 1 && transaction.script?.hasWaited == true
             ? .separate(transaction, nil) : nil
+    }
+
+    /// A command such as `SMOVE`, or a script, may decide against writing after reads alone.
+    private func noteWriters(among requests: [KeyRequest], of command: String, isScript: Bool) {
+        let mayWrite =
+            isScript || CommandTable.find(Array(command.utf8))?.flags.contains(.write) == true
+        for request in requests where mayWrite || request.operation.kind != .read {
+            keys.values[index(of: request.objectKey)].isUsedByWriter = true
+        }
     }
 
     /// Returns false if a later member has used the key.

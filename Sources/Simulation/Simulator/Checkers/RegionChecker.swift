@@ -13,7 +13,8 @@ internal import MartletRecords
 /// - A read in the same region sees any acknowledged write, and so does a read of a global key.
 /// - In the end all are there, except the local writes of a lost region.
 ///
-/// To see a removal is to lack its element. All this holds while scopes and regions change.
+/// To see a removal is to lack its element, also if a removal under `w=EACH` found it gone already.
+/// All this holds while scopes and regions change.
 final class RegionChecker: Checker {
     let rule = Rule.regionsSeeWrites
     private(set) var cases = 0
@@ -101,7 +102,10 @@ final class RegionChecker: Checker {
             let (operation, element) = (write.operation, write.operation.words[2])
             let others = byElement[element]?.filter { $0.number != operation.number } ?? []
             let isAdd = operation.name == "SADD"
-            guard isAdd ? Self.stays(operation, despite: others) : Self.removes(operation, others)
+            guard
+                isAdd
+                    ? Self.stays(operation, despite: others)
+                    : Self.removes(operation, others, scene)
             else { continue }
             if let reason = excuse(for: write, others, scene) {
                 scene.excuse(self, reason)
@@ -124,10 +128,18 @@ final class RegionChecker: Checker {
     }
 
     /// Whether the removal has seen the only addition.
-    private static func removes(_ removal: History.Operation, _ others: [History.Operation]) -> Bool
-    {
-        guard case .acknowledged(.integer(1)) = removal.outcome else { return false }
-        return others.count { $0.name == "SADD" } == 1
+    private static func removes(
+        _ removal: History.Operation, _ others: [History.Operation], _ scene: Scene
+    ) -> Bool {
+        let adds = others.filter { $0.name == "SADD" }
+        guard adds.count == 1, let add = adds.first else { return false }
+        if case .acknowledged(.integer(1)) = removal.outcome { return true }
+        // The reads of a region that is being added or removed can miss the addition.
+        return [add, removal].allSatisfy { $0.consistency.quorums.w == .each }
+            && add.isAcknowledged && add.endedNs ?? .max < removal.startedNs
+            && scene.cluster.reigns.topologies(since: add).allSatisfy {
+                $0.regions.all.allSatisfy { $0.state == .serving }
+            }
     }
 
     /// One failed disk takes no write from a majority that has synced it.

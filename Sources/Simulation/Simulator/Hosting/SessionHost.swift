@@ -151,6 +151,10 @@ final class SessionHost: ClientHost {
         state.plane.intents(of: id)
     }
 
+    func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach {
+        state.plane.reach(ofWriteTo: key, consistency)
+    }
+
     var cutState: CutState { state.plane.cutState }
 
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) {

@@ -206,7 +206,7 @@ enum Mistake: Sendable {
         case .shedsNothing, .sharesMissStores: .tiers
         case .lowersQuorumsEarly: [.quorums, .tiers, .tightQuorums]
         case .keepsNumbersAcrossRegions, .choosesScopeByNode, .countsRemoteHints,
-            .changesScopeAtOnce, .answersEachLocally:
+            .changesScopeAtOnce, .answersEachLocally, .skipsRegionsIfUnchanged:
             [.focus, .regions]
         case .decidesInOwnRegion: [.focus, .regions, .regionRemoval]
         case .skipsDrain: [.quorums, .patience]

@@ -71,7 +71,7 @@ extension PlantedBug {
         case .tearsAfterRestart, .dropsIntents, .forgetsDecisionEarly, .commitsWithoutDecision:
             [.transactionsAtomic]
         case .keepsNumbersAcrossRegions, .choosesScopeByNode, .countsRemoteHints,
-            .changesScopeAtOnce, .answersEachLocally:
+            .changesScopeAtOnce, .answersEachLocally, .skipsRegionsIfUnchanged:
             [.acknowledgements, .regionsSeeWrites]
         case .decidesInOwnRegion: [.decisionsStay]
         case .leavesOutOfTurn: [.inTheirTurn]

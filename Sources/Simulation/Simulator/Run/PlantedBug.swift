@@ -122,7 +122,7 @@ public struct PlantedBug: Sendable {
             .sharesMissStores, .lowersQuorumsEarly:
             [.moves]
         case .keepsNumbersAcrossRegions, .choosesScopeByNode, .countsRemoteHints,
-            .changesScopeAtOnce, .answersEachLocally, .decidesInOwnRegion:
+            .changesScopeAtOnce, .answersEachLocally, .skipsRegionsIfUnchanged, .decidesInOwnRegion:
             [.data]
         default: [.data, .pipelines, .flushes]
         }
@@ -310,6 +310,7 @@ public struct PlantedBug: Sendable {
         case .countsRemoteHints: ("a hint for another region counts for the local quorum", 100)
         case .changesScopeAtOnce: ("keys change their scope without stages", 300)
         case .answersEachLocally: ("w=EACH waits only for its own region", 100)
+        case .skipsRegionsIfUnchanged: ("a retried w=EACH removal skips other regions", 100)
         case .decidesInOwnRegion: ("a decision moves while its region is removed", 100)
         // Found in no seed: `--bugs` fails.
         default: ("not described", 0)

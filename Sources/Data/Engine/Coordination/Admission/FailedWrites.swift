@@ -88,6 +88,6 @@ struct FailedWrites: Sendable {
         guard request.key.database != .system, replicas?.isHeldHere != false else { return nil }
         return FailedWrites.subject(
             request.key.position, replicas.map { request.writeRequirement(among: $0.primaries) },
-            inEachRegion: replicas?.remote?.areAwaited(isEach: request.consistency.isEach) ?? false)
+            inEachRegion: replicas.flatMap(request.regionQuorum(in:)) == .eachRegion)
     }
 }

@@ -20,8 +20,8 @@ struct WriteOutlook {
     private var fallbacks: [NodeNumber] = []
     private let full: FullPeers
     private let hasReserve: Bool
-    /// Set if the write needs a majority in each region, with those replicas that can be reached.
-    private var regions: (replicas: RemoteReplicas, reached: [NodeNumber])?
+    /// Set if the write waits for other regions, with those replicas that can be reached.
+    private var regions: (quorum: RegionQuorum, reached: [NodeNumber])?
 
     /// - Parameter size: the key's payload size before the write.
     init(
@@ -31,11 +31,11 @@ struct WriteOutlook {
         (self.request, self.needs, self.replicas) = (request, needs, replicas)
         unreached = context.routing.unreachedPlaces(of: replicas)
         full = context.fullPeers
-        if let remote = replicas.remote, remote.areAwaited(isEach: request.consistency.isEach) {
-            let reached = remote.groups.joined().filter {
+        if let remote = replicas.remote, let quorum = request.regionQuorum(in: replicas) {
+            let reached = remote.members(of: quorum).filter {
                 $0 == context.routing.node || context.routing.canReach($0)
             }
-            regions = (remote, reached)
+            regions = (quorum, reached)
         }
         hasReserve = context.routing.featureLevel >= .diskReserve
         guard !replicas.isHeldHere || Self.fitsHint(needs, size: size, context) else {
@@ -70,7 +70,8 @@ struct WriteOutlook {
         if injected(.storesRefusedWrites) { return true }
         var replicas = context.routing.replicas(of: request.key)
         if context.routing.access(to: request.key).isLogged {
-            replicas = context.routing.logReplicas(of: context.routing.partition(of: request.key))
+            let partition = context.routing.partition(of: request.key)
+            if replicas.remote == nil { replicas = context.routing.logReplicas(of: partition) }
             var majority = Quorums()
             (majority.w, majority.pw, majority.dw) = (.quorum, .quorum, .quorum)
             request.consistency = request.consistency.replaced(by: majority)
@@ -83,8 +84,8 @@ struct WriteOutlook {
 
     /// Nil if enough nodes can be reached.
     var unreachableError: Reply? {
-        if let (count, required) = regionShortfall(without: []) {
-            return CoordinationError.noRegionQuorum(count, of: required, .notDone)
+        if let shortfall = regionShortfall(without: []) {
+            return CoordinationError.noRegionQuorum(shortfall, .notDone)
         }
         return request.writeShortfall(replicas, unreached, fallbacks: fallbacks.count).map {
             CoordinationError.unreachable(
@@ -117,17 +118,10 @@ struct WriteOutlook {
             && regionShortfall(without: nodes) == nil
     }
 
-    private func regionShortfall(without nodes: [NodeNumber]) -> (count: Int, required: Int)? {
-        guard let (remote, reached) = regions else { return nil }
-        return remote.shortfall { reached.contains($0) && !nodes.contains($0) }
-    }
-}
-
-extension Request {
-    /// Whether its write needs a majority in each region, and one cannot be reached.
-    @inline(__always)
-    func lacksRegion(of replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool {
-        replicas.remote != nil
-            && context.routing.regionShortfall(of: replicas, isEach: consistency.isEach) != nil
+    private func regionShortfall(without nodes: [NodeNumber]) -> RegionQuorum.Shortfall? {
+        guard let (quorum, reached) = regions else { return nil }
+        return replicas.remote?.shortfall(of: quorum) {
+            reached.contains($0) && !nodes.contains($0)
+        }
     }
 }

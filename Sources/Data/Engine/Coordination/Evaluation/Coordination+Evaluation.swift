@@ -62,7 +62,13 @@ extension Coordination {
             var hold = Hold(
                 batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
             if injected(.repliesBeforeSync) { hold.isDurable = false }
-            respond(to: origin, reply, after: context.batches.left(of: hold), &context)
+            hold = context.batches.left(of: hold)
+            guard command.request.needsConfirmation(in: replicas), !reply.isError else {
+                return respond(to: origin, reply, after: hold, &context)
+            }
+            confirmInRegions(
+                store.copy(of: handle), then: reply, to: command.request,
+                deadlineNs: command.deadlineNs, replicas, after: hold, &context)
         }
     }
 

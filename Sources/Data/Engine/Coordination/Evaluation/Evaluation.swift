@@ -145,7 +145,7 @@ enum Evaluator {
         let replicas = context.routing.replicas(of: request.key)
         // Another region may have removed what makes this write redundant, or may lack it.
         if let remote = replicas.remote,
-            !remote.nodes.isEmpty || remote.areAwaited(isEach: request.consistency.isEach)
+            !remote.nodes.isEmpty || request.regionQuorum(in: replicas) != nil
         {
             return !context.routing.access(to: request.key).isLogged
         }

@@ -233,7 +233,7 @@ extension Forwarding {
                 forward.wasLate = true
             } else {
                 if let partition = loggedPartition(of: id, &logs, &queues, &context) {
-                    logs.all[partition.index].avoid(node, untilNs: nowNs + PartitionLogs.refusalNs)
+                    logs.all[partition.index].choice.noteRefusal(by: node, nowNs: nowNs)
                 } else {
                     forward.refusedBy.append(node)
                 }

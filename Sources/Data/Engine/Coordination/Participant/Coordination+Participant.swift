@@ -79,6 +79,14 @@ extension Coordination {
             }
             end(branch, mayCommit: mayCommit, &store, &context)
             if !isValidated { respond(to: request.origin, .integer(1), &context) }
+        case .prepare where step.confirms:
+            var request = request
+            Self.markLocking(&request, &context)
+            let branch = participant.branches[at: index]
+            confirmInRegions(
+                branch.staged.base, then: .null, to: request,
+                deadlineNs: context.deadlineNs(timeoutMs: request.consistency.timeoutMs),
+                branch.locks.replicas, after: .none, &context)
         case .run, .prepare:
             participant.take(
                 step, request, at: index, commandCount: commandCount, &lockService, &replies,

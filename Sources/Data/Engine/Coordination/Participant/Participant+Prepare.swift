@@ -20,6 +20,10 @@ struct IntentRound: InFlight {
     /// How many more primaries must store it.
     var missing: Int
     var awaited = PlaceSet()
+    /// One of these must store it too, to survive the region of the others. Empty once one has.
+    var minority: [NodeNumber] = []
+
+    var isStored: Bool { missing <= 0 && minority.isEmpty }
 }
 
 /// Storing a branch's record as an intent, at its coordinator and at the other replicas.
@@ -63,6 +67,11 @@ extension Participant {
                 + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
             deadlineNs: context.deadlineNs(timeoutMs: bounded.timeoutMs), missing: needed - 1,
             awaited: places)
+        if request.regionQuorum(in: replicas) != nil, let minority = replicas.remote?.minority,
+            !minority.contains(context.routing.node)
+        {
+            round.minority = minority
+        }
         if let own = replicas.own { _ = round.awaited.remove(own) }
         let awaited = round.awaited
         guard !awaited.isEmpty else { return finish(round, &replies, &context) }
@@ -83,6 +92,7 @@ extension Participant {
             guard let place = round.replicas.holderPlace(of: node), round.awaited.remove(place)
             else { return false }
             if isStored, place < round.replicas.primaries { round.missing -= 1 }
+            if isStored, round.minority.contains(node) { round.minority = [] }
             return round.awaited.isEmpty
         }
         if isOver == true, let round = intentRounds.remove(id) { finish(round, &replies, &context) }
@@ -92,7 +102,7 @@ extension Participant {
         guard intentRounds.count > 0 else { return }
         for id in intentRounds.ids {
             let dueNs = intentRounds.update(id) {
-                $0.missing > 0 ? $0.deadlineNs : $0.patientUntilNs
+                $0.isStored ? $0.patientUntilNs : $0.deadlineNs
             }
             guard dueNs ?? .max <= context.now.monotonicNs, let round = intentRounds.remove(id)
             else { continue }
@@ -104,7 +114,7 @@ extension Participant {
     private mutating func finish(
         _ round: IntentRound, _ replies: inout Replies, _ context: inout ShardContext
     ) {
-        guard round.missing > 0 else {
+        guard !round.isStored else {
             return replies.respond(
                 to: round.origin, round.reply, after: context.batches.left(of: round.hold), &context
             )

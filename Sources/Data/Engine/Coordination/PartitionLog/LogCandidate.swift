@@ -79,7 +79,7 @@ struct LogCandidate: Sendable {
         guard needed.isMet(by: { node in counted.contains { $0.node == node } }) else { return nil }
         // An old log may hold writes whose tombstones are purged, so it is the last resort.
         let needsDoubtful =
-            isRecovery && quorum.isMet { node in !sound.contains { $0.node == node } }
+            isRecovery && quorum.hasMajority { node in !sound.contains { $0.node == node } }
         var logs = (needsDoubtful ? promises : sound).map(\.promise)
         if injected(.adoptsOwnLog) { logs = [promises[0].promise] }
         let accepted = logs.map(\.accepted).max()

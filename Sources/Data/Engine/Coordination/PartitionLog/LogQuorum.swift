@@ -4,6 +4,9 @@ internal import MartletReplication
 
 /// The replicas of a partition's log: a majority decides, of both sets while the partition moves.
 ///
+/// If one region holds a majority, a quorum also needs a replica outside it, so that an entry
+/// survives that region.
+///
 /// Members that an admin has declared lost count in the size of a majority, but are never waited
 /// for.
 struct LogQuorum: Equatable, Sendable {
@@ -16,24 +19,30 @@ struct LogQuorum: Equatable, Sendable {
     let epoch: UInt64
     /// In order of preference.
     let members: [NodeNumber]
+    /// A majority of each set, and then the minorities of `RegionMap.minority(of:)`.
     private var groups: [Group]
+    private var setCount: Int
 
     init(of partition: PartitionID, _ routing: inout Routing) {
         let replicas = routing.logReplicas(of: partition)
         epoch = routing.logEpoch(of: partition)
         members = replicas.nodes[..<replicas.holders].filter { !routing.isLost($0) }
         let sets = [PlaceSet(first: replicas.primaries), replicas.nextPrimaries].compactMap(\.self)
-        groups = sets.map { [members] places in
-            let nodes = (0..<replicas.holders).filter(places.contains).map { replicas.nodes[$0] }
-                .filter(members.contains)
-            return Group(nodes: nodes, needed: min(places.count / 2 + 1, nodes.count))
+            .map { (0..<replicas.holders).filter($0.contains).map { replicas.nodes[$0] } }
+        groups = sets.map { [members] set in
+            let nodes = set.filter(members.contains)
+            return Group(nodes: nodes, needed: min(set.count / 2 + 1, nodes.count))
+        }
+        setCount = sets.count
+        for minority in sets.map(routing.regions.minority(of:)) where !minority.isEmpty {
+            groups.append(Group(nodes: minority, needed: 1))
         }
     }
 
     /// The same members, of which all are needed.
     var unanimous: LogQuorum {
         var result = self
-        result.groups = [Group(nodes: members, needed: members.count)]
+        (result.groups, result.setCount) = ([Group(nodes: members, needed: members.count)], 1)
         return result
     }
 
@@ -42,6 +51,12 @@ struct LogQuorum: Equatable, Sendable {
 
     func isMet(by isCounted: (NodeNumber) -> Bool) -> Bool {
         groups.allSatisfy { $0.nodes.count(where: isCounted) >= $0.needed }
+    }
+
+    /// Whether these may have committed an entry by themselves: earlier releases, and an earlier
+    /// layout of the regions, need no more than a majority.
+    func hasMajority(of isCounted: (NodeNumber) -> Bool) -> Bool {
+        groups.prefix(setCount).allSatisfy { $0.nodes.count(where: isCounted) >= $0.needed }
     }
 
     /// The highest value that a quorum has reached.

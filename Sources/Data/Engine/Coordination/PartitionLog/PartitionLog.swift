@@ -10,8 +10,6 @@ struct PartitionLog: Sendable {
     /// Beyond these, writes wait until a partition's log is shorter.
     private static let countMax = 4096
     private static let bytesMax = 8 << 20
-    /// An earlier primary that was heard as leader within this time is not challenged.
-    private static let incumbencyNs: UInt64 = 300_000_000
 
     var replica: LogReplica
     var candidate: LogCandidate?
@@ -19,8 +17,9 @@ struct PartitionLog: Sendable {
     var state: LeaderState?
     /// The last other candidate or leader that was heard, and when.
     var heard: (node: NodeNumber, atNs: UInt64)?
-    /// Nodes that get no commands until then: they have refused one, or, for this node, failed.
-    var avoided: [(node: NodeNumber, untilNs: UInt64)] = []
+    var choice = LeaderChoice()
+    /// Until then this node leads if it gets a command, whoever else could: see `LogAdvice`.
+    var petitionedUntilNs: UInt64 = 0
     /// Whether it is in `PartitionLogs.active`, and in `PartitionLogs.unsent`.
     var isActive = false
     var isUnsent = false
@@ -54,6 +53,8 @@ struct PartitionLog: Sendable {
     /// Where commands wait for it.
     var line: Line { .log(slot: replica.positions.lowerBound.slot) }
 
+    var hasRole: Bool { leader != nil || candidate != nil }
+
     var isFull: Bool { replica.count >= Self.countMax || replica.bytes >= Self.bytesMax }
 
     /// Sends the current phase's request to those that have not responded.
@@ -69,15 +70,6 @@ struct PartitionLog: Sendable {
         }
     }
 
-    func hasIncumbent(
-        _ replicas: ReplicaSet, _ context: borrowing ShardContext
-    ) -> Bool {
-        guard let (node, atNs) = heard, context.routing.canReach(node),
-            let place = replicas.primaryPlace(of: node), let own = replicas.own
-        else { return false }
-        return place < own && context.now.monotonicNs < atNs + Self.incumbencyNs
-    }
-
     /// This replica lacks entries that have left the log. Anti-entropy brings their writes.
     func noteMissedEntries(
         _ store: inout ReplicaStore, _ context: inout ShardContext
@@ -86,14 +78,5 @@ struct PartitionLog: Sendable {
         let position = replica.positions.lowerBound
         store.hints.noteMissedWrite(
             of: ObjectKey(position: position, bytes: []), by: leader, &context)
-    }
-
-    func avoids(_ node: NodeNumber, nowNs: UInt64) -> Bool {
-        avoided.contains { $0.node == node && nowNs < $0.untilNs }
-    }
-
-    mutating func avoid(_ node: NodeNumber, untilNs: UInt64) {
-        avoided.removeAll { $0.node == node }
-        avoided.append((node, untilNs))
     }
 }

@@ -11,14 +11,9 @@ internal import MartletRecords
 
 /// The path of a command on a linearizable key: to the leader, through its log, and back.
 ///
-/// The leader is the first primary that is able to. It evaluates a command on its store and the
-/// writes that are not applied yet, logs the key's new record, and replies when that is committed.
+/// The leader evaluates a command on its store and the writes that are not applied yet, logs the
+/// key's new record, and replies when that is committed.
 extension PartitionLogs {
-    /// How long a command looks for a leader among replicas that refuse it.
-    private static let leaderSearchNs: UInt64 = 800_000_000
-    /// A node that has refused a command gets none for so long.
-    static let refusalNs: UInt64 = 100_000_000
-
     /// A key whose counter is ten years ahead got it from a client, in another mode.
     private static let counterLeadMsMax: UInt64 = 3650 * 86_400_000
 
@@ -85,79 +80,6 @@ extension PartitionLogs {
             .fencingToken, .optimisticRead:
             return nil
         }
-    }
-
-    // MARK: Finding the leader
-
-    /// The primary that is to lead, as far as this node can tell.
-    mutating func presumedLeader(
-        of partition: PartitionID, _ conditions: NodeConditions, _ context: inout ShardContext
-    ) -> NodeNumber? {
-        let replicas = context.routing.logReplicas(of: partition)
-        var suspect: NodeNumber?
-        for node in replicas.nodes[..<replicas.primaries]
-        where !all[partition.index].avoids(node, nowNs: context.now.monotonicNs) {
-            if node == context.routing.node {
-                if mayLead(partition, replicas, conditions, &context) { return node }
-            } else if context.routing.canReach(node) {
-                guard context.routing.isSuspect(node) else { return node }
-                suspect = suspect ?? node
-            }
-        }
-        return suspect
-    }
-
-    private mutating func mayLead(
-        _ partition: PartitionID, _ replicas: ReplicaSet, _ conditions: NodeConditions,
-        _ context: inout ShardContext
-    ) -> Bool {
-        guard replicas.isServedHere, conditions.isClockSound else { return false }
-        // Its messages would wait for the disk, and the others are a majority without it.
-        if context.isSpaceExhausted || context.disk.isStalled, replicas.primaries > 2 {
-            return false
-        }
-        if let isReachable = all[partition.index].leader?.quorum.isReachable(context.routing) {
-            return isReachable
-        }
-        return !conditions.isLeaving
-            && !all[partition.index].avoids(
-                context.routing.node, nowNs: context.now.monotonicNs)
-            && LogQuorum(of: partition, &context.routing).isReachable(context.routing)
-    }
-
-    /// Nil if this node leads, or is running for leader.
-    private mutating func findLeader(
-        for command: PendingCommand, _ partition: PartitionID, _ conditions: NodeConditions,
-        _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) -> Coordination.Step? {
-        let (request, index, nowNs) = (command.request, partition.index, context.now.monotonicNs)
-        let hasRole = all[index].leader != nil || all[index].candidate != nil
-        guard !conditions.areWritesHeld else {
-            replies.refuse(request, CoordinationError.writesHeld, .overloaded, &context)
-            return .done
-        }
-        if request.mayBeForwarded {
-            guard let node = presumedLeader(of: partition, conditions, &context) else {
-                let isPossible = LogQuorum(of: partition, &context.routing).isReachable(
-                    context.routing)
-                if isPossible, nowNs < command.arrivedNs + Self.leaderSearchNs {
-                    return .wait(.retry)
-                }
-                replies.rejectForQuorum(request.origin, CoordinationError.noLeader, &context)
-                return .done
-            }
-            guard node == context.routing.node else { return .forward }
-        } else {
-            let replicas = context.routing.logReplicas(of: partition)
-            guard mayLead(partition, replicas, conditions, &context),
-                hasRole || !all[partition.index].hasIncumbent(replicas, context)
-            else {
-                replies.refuse(request, CoordinationError.noLeader, .notReplica, &context)
-                return .done
-            }
-        }
-        return hasRole || campaign(for: partition, &queues, &store, &context) ? nil : .wait(.retry)
     }
 
     // MARK: Evaluating

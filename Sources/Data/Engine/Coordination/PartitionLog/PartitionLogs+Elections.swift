@@ -104,7 +104,7 @@ extension PartitionLogs {
         _ replies: inout Replies, _ context: inout ShardContext
     ) {
         let index = partition.index
-        guard all[index].candidate != nil || all[index].leader != nil else { return }
+        guard all[index].hasRole else { return }
         var forNs = forNs
         if forNs > 0, context.routing.regions.areSeveral, all[index].state?.isServing != true {
             let replicas = context.routing.logReplicas(of: partition)
@@ -112,7 +112,7 @@ extension PartitionLogs {
             forNs = max(forNs, min(Self.wideAreaDefeatNs * UInt64(1 + place), Self.failureNs))
         }
         (all[index].candidate, all[index].leader) = (nil, nil)
-        all[index].avoid(context.routing.node, untilNs: context.now.monotonicNs + forNs)
+        all[index].choice.avoid(context.routing.node, untilNs: context.now.monotonicNs + forNs)
         activate(partition)
         wakeLog(partition, &queues, &context)
         guard let state = all[index].state.take() else { return }

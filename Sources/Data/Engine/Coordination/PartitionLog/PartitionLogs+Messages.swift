@@ -30,6 +30,7 @@ extension PartitionLogs {
         switch message.body {
         case .canvass:
             all[index].heard = (node, context.now.monotonicNs)
+            object(to: node, partition, link, conditions, &context)
             noteCanvass(of: partition, by: node, link: link, &queues, &replies, &context)
         case .canvassed(let promised):
             all[index].candidate?.noteCanvassed(node, promised: promised)
@@ -49,6 +50,9 @@ extension PartitionLogs {
             }
             accept(append, partition, link, &storeWaiters, &queues, &replies, &store, &context)
         case .acknowledgement(let ack):
+            if let advice = LogAdvice(ack) {
+                return take(advice, from: node, partition, &queues, &replies, &context)
+            }
             let isMatched =
                 ack.digest != nil && !context.routing.isSplit(since: header)
                 && ack.digest == Self.digest(of: partition, for: node, store, context)
@@ -96,6 +100,7 @@ extension PartitionLogs {
         }
         // The leader that a canvass is about to replace goes on meanwhile.
         if ballot > promised {
+            all[index].choice.noteBallot(of: ballot.node)
             stepDown(from: partition, forNs: Self.defeatNs, &queues, &replies, &context)
         }
         all[index].heard = (ballot.node, context.now.monotonicNs)

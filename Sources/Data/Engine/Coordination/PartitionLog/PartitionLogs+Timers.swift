@@ -132,17 +132,19 @@ extension PartitionLogs {
                 || all[index].replica.contains(where: { _, _ in true })
         else { return false }
         var dueNs: UInt64 = 0
+        let fitness = context.fitnessToLead(context.routing.node)
         if !isDoubtful, let heard = all[index].heard {
             let isLive = context.routing.canReach(heard.node)
-            dueNs = heard.atNs + (isLive ? Self.silenceNs : 0) + UInt64(place) * Self.silenceStepNs
+            let rank = place + (fitness == .fit ? 0 : replicas.holders)
+            dueNs = heard.atNs + (isLive ? Self.silenceNs : 0) + UInt64(rank) * Self.silenceStepNs
         }
-        guard nowNs >= dueNs, campaigns > 0, !conditions.isLeaving, !context.isSpaceExhausted,
-            !context.disk.isStalled, !all[index].avoids(context.routing.node, nowNs: nowNs)
+        guard nowNs >= dueNs, campaigns > 0, !conditions.isLeaving, fitness < .stalled,
+            !all[index].choice.avoids(context.routing.node, nowNs: nowNs)
         else { return true }
         if campaign(for: partition, &queues, &store, &context) {
             campaigns -= 1
         } else {
-            all[index].avoid(context.routing.node, untilNs: nowNs + Self.defeatNs)
+            all[index].choice.avoid(context.routing.node, untilNs: nowNs + Self.defeatNs)
         }
         return true
     }

@@ -118,7 +118,7 @@ extension Coordination {
             quorum: quorum, replicas: first.replicas, recipients: recipients, key: first.key,
             record: record, deadlineNs: context.atLeastATick(first.deadlineNs), wantsReports: false,
             order: first.order, replay: first.replay, usesReserve: first.usesReserve,
-            needsEachRegion: first.needsEachRegion)
+            regionQuorum: first.regionQuorum)
         let unreached = context.routing.unreachedPlaces(of: first.replicas)
         replicate(second, of: nil, unreached, &store, &context)
     }
@@ -198,7 +198,8 @@ extension Coordination {
         let deadlineNs = context.atLeastATick(command.deadlineNs)
         let isAttached = writes.rounds.update(id) { round in
             let bounded = command.request.consistency.bounded(by: round.replicas.primaries)
-            guard !round.quorum.isDecided, round.deadlineNs <= deadlineNs, !round.needsEachRegion,
+            guard !round.quorum.isDecided, round.deadlineNs <= deadlineNs,
+                round.regionQuorum == nil, !command.request.needsConfirmation(in: round.replicas),
                 round.quorum.isLikeRead(r: bounded.r, pr: bounded.pr)
             else { return false }
             round.recipients.reads.append((command, reply))

@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
@@ -8,7 +9,7 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
-/// Sending writes to the replicas of other regions, and waiting for them under `w=EACH`.
+/// Sending writes to the replicas of other regions, and waiting for a `RegionQuorum`.
 ///
 /// The coordinator keeps the hints of remote replicas itself. A fallback node's would count towards
 /// the local quorum, which the other local primaries could then contradict.
@@ -37,8 +38,8 @@ extension Coordination {
         guard let round = writes.rounds[id], let remote = round.replicas.remote else {
             fatalError("a write in one region was sent to others")
         }
-        var needsEach = round.needsEachRegion
-        if injected(.answersEachLocally) { needsEach = false }
+        var quorum = round.regionQuorum
+        if injected(.answersEachLocally) { quorum = nil }
         let hasRoom = hasRoomForRemoteWrite(context)
         var entry = RemoteWrites.Entry(
             key: round.key, record: round.record, replicas: round.replicas,
@@ -49,27 +50,85 @@ extension Coordination {
         )
         for node in remote.nodes {
             // While a reply waits for it, a write is bounded by the commands in flight.
-            guard hasRoom || needsEach, context.routing.canReach(node) else {
+            guard hasRoom || quorum != nil, context.routing.canReach(node) else {
                 keepHint(of: entry, for: node, &context)
                 continue
             }
             entry.pending.append(node)
             context.send(message, to: node, about: round.replicas, after: hold)
         }
-        if needsEach {
+        if let quorum {
             let local = round.replicas.nodes[..<round.replicas.holders].filter {
                 $0 == context.routing.node || context.routing.canReach($0)
             }
             entry.wait = RemoteWrites.Wait(
-                deadlineNs: round.deadlineNs, failureSubject: round.failureSubject,
-                pending: local + entry.pending)
+                quorum: quorum, outcome: .unknown, deadlineNs: round.deadlineNs,
+                failureSubject: round.failureSubject, pending: local + entry.pending)
         }
-        if needsEach || !entry.pending.isEmpty { remoteWrites.insert(entry, id: id) }
+        if quorum != nil || !entry.pending.isEmpty { remoteWrites.insert(entry, id: id) }
         if injected(.countsRemoteHints), entry.pending.count < remote.nodes.count {
             for node in round.awaitedPrimaries(except: context.routing.node).prefix(1) {
                 noteWritten(id, by: node, isDurable: true, &store, &context)
             }
         }
+    }
+
+    /// Replies to a write command that has changed nothing, once the regions have what it has seen.
+    ///
+    /// That may be a write which only this region has, such as the client's own first attempt. So
+    /// the object is sent as it is, under no new dot. A replica that misses it needs no hint.
+    ///
+    /// - Parameter hold: until this node's own copy counts.
+    @inline(never)
+    mutating func confirmInRegions(
+        _ object: Object, then reply: Reply, to request: Request, deadlineNs: UInt64,
+        _ replicas: ReplicaSet, after hold: Hold, _ context: inout ShardContext
+    ) {
+        if injected(.skipsRegionsIfUnchanged) {
+            return respond(to: request.origin, reply, after: hold, &context)
+        }
+        let own = context.routing.node
+        guard let remote = replicas.remote, let quorum = request.regionQuorum(in: replicas),
+            remote.shortfall(of: quorum, counting: { $0 == own }) != nil
+        else { return respond(to: request.origin, reply, after: hold, &context) }
+        // A driver would take a refusal to mean that its commit record does not exist.
+        let outcome: ErrorOutcome = request.operation.isDecision ? .unknown : .notDone
+        if let missing = context.routing.regionShortfall(of: replicas, quorum) {
+            let error = CoordinationError.noRegionQuorum(missing, outcome)
+            return rejectForQuorum(request.origin, error, &context)
+        }
+        let record = Self.record(confirming: object, context)
+        guard !object.isCorrupt else {
+            return rejectForQuorum(request.origin, CoordinationError.unreadable, &context)
+        }
+        let (id, nowNs) = (remoteWrites.unusedID(), context.now.monotonicNs)
+        let asked = remote.members(of: quorum).filter { $0 != own && context.routing.canReach($0) }
+        let wait = RemoteWrites.Wait(
+            quorum: quorum, outcome: outcome, deadlineNs: context.atLeastATick(deadlineNs),
+            failureSubject: nil, pending: asked, stored: [own],
+            recipients: .init(origin: request.origin, reply: reply, arrivedNs: nowNs))
+        // A full disk must not fail a command that adds nothing.
+        let message = PeerMessage.write(
+            id: id, key: PeerKey(request.key), wantsDurability: request.consistency.dw > 0,
+            record: record, patienceMs: context.remainingMs(until: wait.deadlineNs),
+            usesReserve: remote.shortfall(of: quorum) { !context.fullPeers.low.contains($0) } != nil
+        )
+        for node in asked { context.send(message, to: node, about: replicas, after: hold) }
+        remoteWrites.insert(
+            .init(
+                key: request.key, record: record, replicas: replicas, sentNs: nowNs, pending: [],
+                wait: wait), id: id)
+        remoteWrites.commandCount += 1
+    }
+
+    /// For a large collection it is an empty patch. A replica that lacks its base fetches that.
+    private static func record(confirming object: Object, _ context: borrowing ShardContext)
+        -> [UInt8]
+    {
+        guard !ReplicaStore.isCheapToSend(object, context),
+            let none = CellChanges(from: Object(), to: Object())
+        else { return object.encoded() }
+        return ObjectPatch.encode(outline: object.outline(), base: object.context, none)
     }
 
     private func hasRoomForRemoteWrite(_ context: borrowing ShardContext) -> Bool {
@@ -145,14 +204,14 @@ extension Coordination {
         return true
     }
 
-    /// Replies if every region has its majority, or one cannot get it any more.
+    /// Replies if the regions have their quorum, or cannot get it any more.
     private mutating func reviewWait(_ id: UInt64, _ context: inout ShardContext) {
         guard let entry = remoteWrites[id], let wait = entry.wait, let recipients = wait.recipients,
             let remote = entry.replicas.remote
         else { return }
-        let missing = remote.shortfall(counting: wait.stored.contains)
+        let missing = remote.shortfall(of: wait.quorum, counting: wait.stored.contains)
         if missing != nil, context.now.monotonicNs < wait.deadlineNs,
-            remote.shortfall(counting: { wait.stored.contains($0) || wait.pending.contains($0) })
+            remote.shortfall(of: wait.quorum, counting: (wait.stored + wait.pending).contains)
                 == nil
         {
             return
@@ -163,7 +222,7 @@ extension Coordination {
         if let subject = wait.failureSubject {
             replies.failedWrites.noteFailure(of: subject, nowNs: context.now.monotonicNs)
         }
-        let error = CoordinationError.noRegionQuorum(missing.count, of: missing.required, .unknown)
+        let error = CoordinationError.noRegionQuorum(missing, wait.outcome)
         rejectForQuorum(recipients.origin, error, &context)
     }
 

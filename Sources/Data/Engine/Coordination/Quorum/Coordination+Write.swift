@@ -99,9 +99,7 @@ extension Coordination {
             replay: WriteRound.Replay(command, beside: writes.bytes),
             whole: ObjectPatch.isPatch(record) ? store.snapshotForHint(handle, context) : nil
         )
-        if let remote = replicas.remote {
-            round.needsEachRegion = remote.areAwaited(isEach: command.request.consistency.isEach)
-        }
+        round.regionQuorum = command.request.regionQuorum(in: replicas)
         round.isPartial = needs.isPartial || needs.consumes
         round.fitsHint = WriteOutlook.fitsHint(needs, size: size, context)
         round.usesReserve =

@@ -173,7 +173,7 @@ extension CoordinationNotice {
     static func hint(of key: ObjectKey, record: [UInt8], for target: NodeNumber) -> Self {
         !ObjectPatch.isPatch(record)
             ? .keepHint(key, record: record, target: target, write: nil)
-            : .missedWrite(key, target: target)
+            : .missedWrite(key, target: target, bytes: record.count)
     }
 }
 

@@ -1,15 +1,19 @@
 internal import MartletEssentials
 internal import MartletPeerProtocol
+internal import MartletRESP
 internal import MartletRecords
 
 /// Writes on their way to other regions.
 ///
 /// A write's `WriteRound` ends at local latency. Its entry here has the same ID, and lives until
-/// every remote replica has acknowledged it or has been given a hint. Only `w=EACH` makes the
-/// client wait for it.
+/// every remote replica has acknowledged it or has been given a hint. Only a `RegionQuorum` makes
+/// the client wait for it.
 struct RemoteWrites: Sendable {
-    /// A write that needs a majority in every region.
+    /// A reply that waits for other regions.
     struct Wait: Sendable {
+        let quorum: RegionQuorum
+        /// Of the command, if it fails.
+        let outcome: ErrorOutcome
         let deadlineNs: UInt64
         /// See `WriteRound.failureSubject`.
         let failureSubject: UInt64?
@@ -43,6 +47,7 @@ struct RemoteWrites: Sendable {
     private(set) var bytes = 0
     /// Commands whose reply waits for other regions.
     var commandCount = 0
+    private var lastSerial: UInt64 = 0
 
     @inline(__always) var isEmpty: Bool { order.isEmpty }
     /// Includes those that have ended behind an older one, so that it bounds the memory.
@@ -67,6 +72,12 @@ struct RemoteWrites: Sendable {
     }
 
     subscript(id: UInt64) -> Entry? { entries[id] }
+
+    /// The ID for an entry that has no round.
+    mutating func unusedID() -> UInt64 {
+        lastSerial += 1
+        return FlightKind.write.unusedID(lastSerial)
+    }
 
     mutating func insert(_ entry: Entry, id: UInt64) {
         bytes += entry.record.count

@@ -66,7 +66,7 @@ struct WriteRound: InFlight {
     var fitsHint = true
     var usesReserve = false
     /// See `RemoteWrites.Wait`.
-    var needsEachRegion = false
+    var regionQuorum: RegionQuorum?
     /// Other primaries that have acknowledged it with nothing to report.
     var plainAcknowledgements = 0
     var reports: [Report] = []
@@ -84,7 +84,8 @@ struct WriteRound: InFlight {
     /// What `FailedWrites` must know if it fails; nil if that is nothing.
     var failureSubject: UInt64? {
         guard isPartial else { return nil }
-        return FailedWrites.subject(key.position, quorum.requirement, inEachRegion: needsEachRegion)
+        return FailedWrites.subject(
+            key.position, quorum.requirement, inEachRegion: regionQuorum == .eachRegion)
     }
 
     /// Nil if it is no longer known.

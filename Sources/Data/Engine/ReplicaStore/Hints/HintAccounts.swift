@@ -18,6 +18,9 @@ struct HintAccounts: Sendable {
         var storedMs: Int64 = 0
         /// When hints for the target were first dropped; 0 if none were.
         var dirtySinceMs: UInt64 = 0
+        /// The writes since then that have no hint. Only statistics use them; they are not stored.
+        var missedRecords = 0
+        var missedBytes = 0
         /// Whether some of the hints may be patches.
         var hasPatches = false
 
@@ -32,6 +35,8 @@ struct HintAccounts: Sendable {
             records += other.records
             bytes += other.bytes / parts
             dirtySinceMs = max(dirtySinceMs, other.dirtySinceMs)
+            missedRecords += other.missedRecords / parts
+            missedBytes += other.missedBytes / parts
             hasPatches = hasPatches || other.hasPatches
         }
     }

@@ -440,11 +440,17 @@ struct HintStore: Sendable {
     /// `target` has missed a write to a large collection. A replica needs no hint for
     /// that, since anti-entropy sends the changed cells.
     mutating func noteMissedWrite(
-        of key: ObjectKey, by target: NodeNumber, _ context: inout ShardContext
+        of key: ObjectKey, bytes: Int = 0, by target: NodeNumber, _ context: inout ShardContext
     ) {
         let partition = context.routing.partition(of: key)
-        // The region's lag counts from now, until the partition is found equal.
-        if context.routing.regions.isRemote(target) { markDirty(target, partition, &context) }
+        // The region's lag and backlog count it until the partition is found equal.
+        if context.routing.regions.isRemote(target) {
+            markDirty(target, partition, &context)
+            accounts.update(target, partition, partitions: context.routing.partitioning.count) {
+                $0.missedRecords += 1
+                $0.missedBytes += bytes
+            }
+        }
         reports.post(.dropped(target, partition), &context)
     }
 
@@ -472,7 +478,7 @@ struct HintStore: Sendable {
     ) {
         var account = accounts.account(target, partition)
         guard account.dirtySinceMs > 0 else { return }
-        account.dirtySinceMs = 0
+        (account.dirtySinceMs, account.missedRecords, account.missedBytes) = (0, 0, 0)
         keep(account, of: target, partition, &context)
     }
 
@@ -497,6 +503,10 @@ struct HintStore: Sendable {
         context.counters.hintRangesDropped += 1
         let dirtySinceMs = account.dirtySinceMs > 0 ? account.dirtySinceMs : context.now.wallMs
         removeAll(target, partition, dirtySinceMs: dirtySinceMs, &context)
+        accounts.update(target, partition, partitions: context.routing.partitioning.count) {
+            $0.missedRecords = account.missedRecords + account.records
+            $0.missedBytes = account.missedBytes + account.bytes
+        }
         refusePendingAcks(target, partition, &context)
         reports.post(.dropped(target, partition), &context)
         context.effects.append(

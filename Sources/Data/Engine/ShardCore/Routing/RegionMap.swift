@@ -30,6 +30,9 @@ struct RegionMap: Sendable {
     private let regions: [Region]
     /// By node number: its region's number, or 0 if that stores no data.
     private var numbers: [UInt8] = []
+    private var lost: [NodeNumber] = []
+    /// The replicas that each of `regions` is to have of a partition.
+    private var sizes: [Int] = []
 
     init(node: NodeNumber, _ topology: Topology) {
         (areSeveral, n) = (topology.regions.areSeveral, topology.n)
@@ -44,6 +47,8 @@ struct RegionMap: Sendable {
         for member in topology.members {
             numbers[Int(member.number.rawValue)] = topology.regions[member.region]?.number ?? 0
         }
+        lost = topology.members.filter(\.isLost).map(\.number)
+        sizes = regions.map { topology.replicaCount(in: $0) }
     }
 
     func region(of node: NodeNumber) -> UInt8 {
@@ -61,6 +66,26 @@ struct RegionMap: Sendable {
 
     /// The regions that `w=EACH` waits for.
     var awaited: [UInt8] { regions.filter { $0.state != .leaving }.map(\.number) }
+
+    /// If one region has a majority of these replicas, the others. A global write needs one of them
+    /// to survive that region. Empty if every majority spans regions anyway.
+    ///
+    /// It is empty too while no other region can be relied on. A joining one can from its last
+    /// replica on, whose move brings it all earlier writes.
+    func minority(of replicas: [NodeNumber]) -> [NodeNumber] {
+        guard areSeveral else { return [] }
+        let counts = regions.map { own in replicas.count { region(of: $0) == own.number } }
+        guard let largest = counts.firstIndex(where: { 2 * $0 > replicas.count }) else { return [] }
+        let others = replicas.filter {
+            region(of: $0) != regions[largest].number && !lost.contains($0)
+        }
+        let isReliable = regions.indices.contains { index in
+            let own = regions[index]
+            return (own.state == .serving || own.state == .joining && counts[index] >= sizes[index])
+                && others.contains { region(of: $0) == own.number }
+        }
+        return isReliable ? others : []
+    }
 
     func reach(of key: ObjectKey) -> Reach {
         let prefix = TransactionID.regionalDecisions

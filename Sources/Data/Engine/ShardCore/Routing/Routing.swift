@@ -525,10 +525,11 @@ struct Routing: Sendable {
         return unreached
     }
 
-    /// The first region in which no majority can be reached, if a write needs one in each.
-    func regionShortfall(of replicas: ReplicaSet, isEach: Bool) -> (count: Int, required: Int)? {
-        guard let remote = replicas.remote, remote.areAwaited(isEach: isEach) else { return nil }
-        return remote.shortfall { $0 == node || canReach($0) }
+    /// What the reachable replicas lack for the quorum, if there is one.
+    func regionShortfall(of replicas: ReplicaSet, _ quorum: RegionQuorum?)
+        -> RegionQuorum.Shortfall?
+    {
+        quorum.flatMap { replicas.remote?.shortfall(of: $0) { $0 == node || canReach($0) } }
     }
 
     /// The places of the fallbacks that a read can ask.
