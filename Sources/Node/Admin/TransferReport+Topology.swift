@@ -39,6 +39,7 @@ extension TransferReport {
         }
         self.init(
             epoch: topology.epoch, isMoving: topology.isMoving, nodes: nodes, underWay: underWay)
+        warnings = [topology.layoutWarning()].compactMap(\.self)
     }
 }
 

@@ -46,6 +46,8 @@ public struct TransferReport: Sendable {
     /// Whether it shows a change that was not made, and why that would be refused.
     public var isDryRun = false
     public var refusal: String?
+    /// About the layout that the cluster has once nothing moves.
+    public var warnings: [String] = []
 
     /// Scripted against: names may be added, never changed.
     ///
@@ -53,7 +55,8 @@ public struct TransferReport: Sendable {
     ///      "nodes": [{"number", "client_address", "leaving", "vnodes", "vnodes_wanted",
     ///                 "vnodes_to_get", "vnodes_to_give", "reachable"}],
     ///      "under_way": [{"partition", "from", "to", "stage", "waits_for": [node]}],
-    ///      "plan": `PlanReport`, or null, "waits": [`WaitReport`], "dry_run", "refusal"}
+    ///      "plan": `PlanReport`, or null, "waits": [`WaitReport`], "dry_run", "refusal",
+    ///      "warnings": [text]}
     ///
     /// `left` counts the vnodes that some node has yet to get. `from` is null where a partition
     /// gets one more replica, `to` where it gets one less. `stage` is `seeding`, `announced`,
@@ -69,6 +72,7 @@ public struct TransferReport: Sendable {
             "waits": .array(waits.map(\.json)),
             "dry_run": .bool(isDryRun),
             "refusal": refusal.map(JSON.string) ?? .null,
+            "warnings": .array(warnings.map(JSON.string)),
         ]
     }
 }

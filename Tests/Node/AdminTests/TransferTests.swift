@@ -157,6 +157,7 @@ import Testing
         let expected: JSON = [
             "epoch": 9, "moving": true, "left": 109, "nodes": [node], "under_way": [partition],
             "plan": .null, "waits": .array([]), "dry_run": false, "refusal": .null,
+            "warnings": .array([]),
         ]
         let (status, report) = try ask("GET", "/v1/transfers")
         #expect(status == 200)

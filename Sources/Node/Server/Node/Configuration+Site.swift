@@ -62,6 +62,6 @@ extension Configuration {
                 "region '\(member.region)' stores no data, so this node forwards all commands: run "
                     + "'martletctl region add \(member.region)' once all its nodes have joined")
         }
-        return warnings
+        return warnings + [topology.layoutWarning()].compactMap(\.self)
     }
 }

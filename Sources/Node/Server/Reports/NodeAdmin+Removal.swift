@@ -158,6 +158,9 @@ extension NodeAdmin {
             "Region \($0) is removed, and w=EACH no longer waits for it. Writes that it had not "
                 + "yet sent to another region are lost. Its vnodes are dropped, not copied."
         }
+        if removal == .forget, let warning = topology.layoutWarning(without: members) {
+            texts.append("Afterwards \(warning).")
+        }
         let placed = vnodes(of: members.filter { !emptied.contains($0.region) }, topology)
         let places = topology.partitioning.count * topology.placement.replicaCount
         switch removal {

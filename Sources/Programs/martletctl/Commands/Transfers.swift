@@ -117,19 +117,26 @@ enum TransferText {
     /// What a change has brought about.
     static func describePlan(_ report: JSON) -> String {
         let isMoving = report["moving"]?.bool ?? false
-        return isMoving ? "Planned.\n\n" + describe(report) : "Done: nothing had to be moved.\n"
+        return isMoving
+            ? "Planned.\n\n" + describe(report)
+            : "Done: nothing had to be moved.\n" + describeWarnings(report)
+    }
+
+    private static func describeWarnings(_ report: JSON) -> String {
+        (report["warnings"]?.elements ?? []).map { "Note: \(Table.printable($0.string ?? "")).\n" }
+            .joined()
     }
 
     static func describe(_ report: JSON) -> String {
         guard report["moving"]?.bool ?? false else {
-            return stillness + describeWaits(report)
+            return stillness + describeWaits(report) + describeWarnings(report)
         }
         let left = report["left"]?.integer ?? 0
         let partitions = report["under_way"]?.elements ?? []
         let head =
             report["plan"].flatMap(PlanText.describe)
             ?? "Rebalancing: \(Figures.plural(left, "vnode")) left to copy\n"
-        return head + describeWaits(report) + "\n"
+        return head + describeWaits(report) + describeWarnings(report) + "\n"
             + table(ofNodes: report["nodes"]?.elements ?? [])
             + (partitions.isEmpty ? "" : "\nActive transfers:\n" + table(ofPartitions: partitions))
     }
