@@ -54,6 +54,19 @@ import Testing
         #expect(schedule.admits(.foreground, nowNs: nowNs + 2 * Self.secondNs))
     }
 
+    @Test(arguments: [(8 << 20, 3), (40 << 10, 600)])
+    func `writes that no client waits for leave room for requests`(size: Int, count: Int) {
+        var schedule = WANSchedule(rate: 2 << 20)
+        let nowNs = 10 * Self.secondNs
+        #expect(schedule.priority(ofDeferrable: 1000, nowNs: nowNs) == .foreground)
+        for _ in 0..<count {
+            let priority = schedule.priority(ofDeferrable: size, nowNs: nowNs)
+            _ = schedule.reserve(size, priority, nowNs: nowNs)
+        }
+        #expect(schedule.admits(.foreground, nowNs: nowNs))
+        #expect(schedule.reserve(100, .foreground, nowNs: nowNs) <= nowNs + Self.secondNs / 20)
+    }
+
     @Test func `the background delays no foreground frame, and pays for it`() {
         var schedule = WANSchedule(rate: 1000)
         let nowNs = 10 * Self.secondNs

@@ -386,7 +386,10 @@ final class Shard {
                 mail.send(.reply(number, reply), to: target)
             }
         case .send(let node, let message, let view, _):
-            if !peers.send(message, to: node, by: view) { refuse(message, of: node) }
+            let isAsynchronous = peers.wan.isLimited && dataPlane.isAsynchronous(message, to: node)
+            if !peers.send(message, to: node, by: view, isAsynchronous: isAsynchronous) {
+                refuse(message, of: node)
+            }
         case .answer(let link, let message, _):
             let target = link.loop
             if target == index {
@@ -403,6 +406,10 @@ final class Shard {
             .heldBack, .waitNotice, .recoverTransaction, .sendToShard:
             break
         }
+    }
+
+    func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach {
+        dataPlane.reach(ofWriteTo: key, consistency)
     }
 
     /// The connection broke, or too much waits on it: the same as a refusal of whoever was asked.

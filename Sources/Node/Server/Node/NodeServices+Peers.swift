@@ -125,6 +125,10 @@ extension NodeServices: PeerServices {
 
     func linkBroke(to node: NodeNumber) { mailboxes[0].send(.peerLinkClosed(node)) }
 
+    func linkFellSilent(to node: NodeNumber) {
+        for mailbox in mailboxes { mailbox.send(.call { $0.shard?.peers.noteSilent(node) }) }
+    }
+
     func receiveControl(_ bytes: [UInt8], from node: NodeNumber?, on link: LinkID) {
         mailboxes[0].send(.controlReceived(bytes, from: node, link: link))
     }

@@ -108,16 +108,21 @@ final class PeerLink: StreamHandler {
     var queuedBytes: Int { output.queuedBytes }
 
     /// Queues a message; false when the link is down, or too much waits for the peer already.
-    func send(_ message: PeerMessage, by view: PlacementView? = nil, queueBytesMax: Int) -> Bool {
+    func send(
+        _ message: PeerMessage, by view: PlacementView? = nil, isAsynchronous: Bool = false,
+        queueBytesMax: Int
+    ) -> Bool {
         guard isReady else { return false }
         guard output.queuedBytes < queueBytesMax, backlog.hasRoom || message.requestID == nil else {
             refusedCount += 1
             return false
         }
-        if let channel = output.channel, message.requestID != nil, !channel.admits(message) {
+        if let channel = output.channel, message.requestID != nil,
+            !channel.admits(message, isAsynchronous: isAsynchronous)
+        {
             return false
         }
-        output.append(message, by: view)
+        output.append(message, by: view, isAsynchronous: isAsynchronous)
         if message.isAnsweredSoon { isAwaiting = true }
         if message.requestID != nil { backlog.noteSent() }
         return true
@@ -173,6 +178,12 @@ final class PeerLink: StreamHandler {
         if isReady, output.channel != nil { drop("declared dead by the failure detector") }
     }
 
+    /// An idle connection shows no cut, and a peer that others still reach is never declared dead.
+    func reconnectUnlessResponsive() {
+        guard isReady, backlog.count == 0 || silentSeconds > Self.doubtfulSecondsMax else { return }
+        drop("the member does not respond to probes")
+    }
+
     /// Something was learnt about where the other side is.
     func look() {
         guard !isReady else { return switchover.tryAgainSoon() }
@@ -206,6 +217,7 @@ final class PeerLink: StreamHandler {
         }
         let secondsMax = isRemote && isReady ? Self.remoteSilentSecondsMax : Self.silentSecondsMax
         guard silentSeconds > secondsMax else { return }
+        if purpose == .control, isReady, output.channel != nil { services.linkFellSilent(to: node) }
         drop("nothing received for \(secondsMax) s")
     }
 

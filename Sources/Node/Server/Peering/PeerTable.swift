@@ -77,10 +77,16 @@ final class PeerTable {
     }
 
     /// Queues a message on our connection to `node`; false when there is none or too much waits.
-    func send(_ message: PeerMessage, to node: NodeNumber, by view: PlacementView? = nil) -> Bool {
+    ///
+    /// - Parameter isAsynchronous: see `DataPlane.isAsynchronous`.
+    func send(
+        _ message: PeerMessage, to node: NodeNumber, by view: PlacementView? = nil,
+        isAsynchronous: Bool = false
+    ) -> Bool {
         let index = Int(node.rawValue)
         guard index < links.count, let link = links[index] else { return false }
-        return link.send(message, by: view, queueBytesMax: queueBytesMax)
+        return link.send(
+            message, by: view, isAsynchronous: isAsynchronous, queueBytesMax: queueBytesMax)
     }
 
     /// Sends to the control plane of `node`; nothing when the connection is down.
@@ -104,6 +110,12 @@ final class PeerTable {
     func noteDead(_ node: NodeNumber) {
         let index = Int(node.rawValue)
         if index < links.count { links[index]?.reconnectIfRemote() }
+    }
+
+    /// The control link to a member of another region has stopped responding.
+    func noteSilent(_ node: NodeNumber) {
+        let index = Int(node.rawValue)
+        if index < links.count { links[index]?.reconnectUnlessResponsive() }
     }
 
     func isControlReady(_ node: NodeNumber) -> Bool {
@@ -327,8 +339,11 @@ final class PeerOutput {
         held?.append(frame)
     }
 
-    func append(_ message: PeerMessage, by view: PlacementView? = nil) {
-        if channel?.setAside(message, by: view) == true { return markDirty() }
+    func append(_ message: PeerMessage, by view: PlacementView? = nil, isAsynchronous: Bool = false)
+    {
+        if channel?.setAside(message, by: view, isAsynchronous: isAsynchronous) == true {
+            return markDirty()
+        }
         if openBytes >= Self.frameSizeMax || !writer.agrees(with: view) {
             fullBytes += openBytes
             full.append(writer)

@@ -16,7 +16,8 @@ final class WAN {
     /// The regions of the members outside this node's.
     private var regions: [NodeNumber: String] = [:]
     private var shared = SharedWANSchedule()
-    /// A copy from the last tick or reservation, so that admitting a message takes no lock.
+    /// A copy from the last tick or reservation, so that admitting a message takes no lock. It
+    /// includes the deferrable messages since then, which have no frame yet.
     private var schedule: WANSchedule?
     private var nowNs: UInt64 = 0
     /// The outputs with frames that wait for their departure.
@@ -53,6 +54,15 @@ final class WAN {
 
     func admits(_ priority: WANSchedule.Priority) -> Bool {
         schedule?.admits(priority, nowNs: nowNs) ?? true
+    }
+
+    func priority(ofDeferrable size: Int) -> WANSchedule.Priority {
+        schedule?.priority(ofDeferrable: size, nowNs: nowNs) ?? .foreground
+    }
+
+    /// Counts a deferrable message of this pass against the next ones.
+    func anticipate(_ size: Int, _ priority: WANSchedule.Priority) {
+        _ = schedule?.reserve(size, priority, nowNs: nowNs)
     }
 
     /// Returns when the frame may leave; nil for at once.

@@ -1,3 +1,4 @@
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletPeerProtocol
 
@@ -27,18 +28,33 @@ final class WANChannel {
     var isWaiting: Bool { !foreground.isEmpty || !background.isEmpty }
     var delaysForeground: Bool { !foreground.isEmpty }
 
+    /// - Parameter isAsynchronous: it is a write for which no reply waits.
+    private func isDeferrable(_ message: PeerMessage, isAsynchronous: Bool) -> Bool {
+        carriesData && wan.isLimited && (isAsynchronous || message.isBackgroundCopy)
+    }
+
+    private func priority(of message: PeerMessage, isAsynchronous: Bool) -> WANSchedule.Priority {
+        isDeferrable(message, isAsynchronous: isAsynchronous)
+            ? wan.priority(ofDeferrable: message.recordSize) : message.priority
+    }
+
     /// Whether the rate limit leaves room for the message. Counts it if not.
-    func admits(_ message: PeerMessage) -> Bool {
-        guard carriesData, !wan.admits(message.priority) else { return true }
+    func admits(_ message: PeerMessage, isAsynchronous: Bool = false) -> Bool {
+        guard carriesData, !wan.admits(priority(of: message, isAsynchronous: isAsynchronous)) else {
+            return true
+        }
         traffic.counts.throttled += 1
         return false
     }
 
     /// Takes a message that must not share a frame with foreground ones; false for any other.
-    func setAside(_ message: PeerMessage, by view: PlacementView?) -> Bool {
-        guard wan.isLimited || !background.isEmpty, message.priority == .background else {
-            return false
+    func setAside(_ message: PeerMessage, by view: PlacementView?, isAsynchronous: Bool) -> Bool {
+        guard wan.isLimited || !background.isEmpty else { return false }
+        let priority = self.priority(of: message, isAsynchronous: isAsynchronous)
+        if isDeferrable(message, isAsynchronous: isAsynchronous) {
+            wan.anticipate(message.recordSize, priority)
         }
+        guard priority == .background else { return false }
         var writer = PeerFrameWriter()
         queuedBytes += writer.append(message, by: view)
         unframed.append(writer)

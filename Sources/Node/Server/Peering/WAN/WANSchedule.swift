@@ -9,7 +9,7 @@ internal import Synchronization
 struct WANSchedule: Sendable {
     enum Priority: Sendable {
         case foreground
-        /// Hinted handoff, anti-entropy and streaming.
+        /// Hinted handoff, anti-entropy, streaming, and data that would delay the foreground.
         case background
     }
 
@@ -17,6 +17,8 @@ struct WANSchedule: Sendable {
     private static let burstNs: UInt64 = 50_000_000
     /// A quarter of the default request timeout.
     private static let foregroundWaitNsMax: UInt64 = 250_000_000
+    /// What data for which no client waits may add to the wait of foreground frames.
+    private static let deferrableWaitNsMax: UInt64 = 50_000_000
     /// Well within the timeouts of maintenance, so that nothing is sent twice.
     private static let backgroundWaitNsMax: UInt64 = 3_000_000_000
 
@@ -36,9 +38,18 @@ struct WANSchedule: Sendable {
         }
     }
 
+    /// The priority of data that no client waits for. It keeps the lag low in the foreground, as
+    /// long as that delays no request for long.
+    func priority(ofDeferrable size: Int, nowNs: UInt64) -> Priority {
+        let endNs = max(foregroundNs, nowNs - min(nowNs, Self.burstNs)) + costNs(of: size)
+        return endNs <= nowNs + Self.deferrableWaitNsMax ? .foreground : .background
+    }
+
+    private func costNs(of size: Int) -> UInt64 { UInt64(size) * 1_000_000_000 / UInt64(rate) }
+
     /// Returns when a frame of `size` bytes may leave.
     mutating func reserve(_ size: Int, _ priority: Priority, nowNs: UInt64) -> UInt64 {
-        let costNs = UInt64(size) * 1_000_000_000 / UInt64(rate)
+        let costNs = self.costNs(of: size)
         let earliestNs = nowNs - min(nowNs, Self.burstNs)
         let departureNs = max(priority == .foreground ? foregroundNs : allNs, earliestNs)
         if priority == .foreground { foregroundNs = departureNs + costNs }
@@ -53,6 +64,13 @@ final class SharedWANSchedule: Sendable {
 }
 
 extension PeerMessage {
+    /// The bytes of the key's data that it carries.
+    var recordSize: Int {
+        if case .write(_, _, _, let record, _, _, _) = self { return record.count }
+        if case .differs(_, let record) = self { return record.count }
+        return 0
+    }
+
     var priority: WANSchedule.Priority {
         switch self {
         case .handoff, .tree, .treeTold: .background
