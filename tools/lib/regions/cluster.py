@@ -62,9 +62,13 @@ class Cluster:
 
 @contextlib.contextmanager
 def running(
-    folder: Path, binaries: Path, sizes: Mapping[str, int], settings: Mapping[str, object]
-) -> Iterator[Cluster]:
-    """A cluster with so many nodes in each region. The first region founds it."""
+    folder: Path, binaries: Path, sizes: Mapping[str, int], settings: Mapping[str, object],
+    spares_witness: bool = False,
+) -> Iterator[Cluster]:  # fmt: skip
+    """A cluster with so many nodes in each region. The first region founds it.
+
+    With `spares_witness`, the witness's connections do not use the WAN, and so survive a cut.
+    """
     library = folder / "redirect.so"
     source = Path(__file__).with_name("redirect.c")
     compiler = shutil.which("cc") or "clang"
@@ -73,9 +77,11 @@ def running(
         regions = {
             name: [nodes.add(f"{name}-{index + 1}") for index in range(size)]
             for name, size in sizes.items()}
-        every = [node for members in regions.values() for node in members]
+        routed = [members for name, members in regions.items()
+                  if name != WITNESS or not spares_witness]  # fmt: skip
+        every = [node for members in routed for node in members]
         with WAN(node.peer_port for node in every) as wan:
-            for members in regions.values():
+            for members in routed:
                 remote = [node.peer_port for node in every if node not in members]
                 pairs = " ".join(f"{port}:{wan.ports[port]}" for port in remote)
                 for node in members:

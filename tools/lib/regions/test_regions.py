@@ -4,6 +4,7 @@ import contextlib
 import os
 import shutil
 import tempfile
+import time
 import unittest
 from pathlib import Path
 
@@ -35,8 +36,11 @@ class Case(unittest.TestCase):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.clients: list[Client] = []
 
-    def cluster(self, sizes: dict[str, int], **settings: object) -> Cluster:
-        cluster = self.enterContext(running(self.folder, BINARIES, sizes, SETTINGS | settings))
+    def cluster(
+        self, sizes: dict[str, int], spares_witness: bool = False, **settings: object
+    ) -> Cluster:
+        cluster = self.enterContext(
+            running(self.folder, BINARIES, sizes, SETTINGS | settings, spares_witness))
         cluster.wan.set_round_trip(ROUND_TRIP_MS)
         return cluster
 
@@ -131,6 +135,9 @@ class Lifecycle(Case):
         self.assertEqual(held, ["64"] * 6 + ["0"])
         self.assertEqual(self.us[1].call("HLEN", "large"), FIELDS)
         self.assertEqual(self.witness.call("GET", "old:7"), b"7")
+        self.assertNotIn("replicas of global", first.martletctl("status"))
+        leaver = regions_seen_by(first)["us"]["members"][0]
+        self.assertIn("'eu' has 3 of the 5 replicas", first.martletctl("leave", "--plan", leaver))
 
     def use_both_scopes(self) -> None:
         eu, us = self.eu[1], self.us[1]
@@ -329,6 +336,57 @@ class Soak(Case):
         self.finish(client)
         wait_for("the regions to converge", lambda: has_caught_up(eu + us))
         self.assert_has(us[0], client)
+
+    def test_regions_of_different_sizes_are_reported(self) -> None:
+        cluster = self.cluster({"eu": 3, "us": 1, "ap": 1})
+        first = cluster.regions["eu"][0]
+        cluster.start_all(cluster.nodes)
+        wait_until_healthy(cluster.nodes)
+        for words in (["--plan", "us"], ["us"]):
+            shown = first.martletctl("region", "add", *words, "--scope", "global")
+            self.assertIn("'eu' has 3 of the 4 replicas", shown)
+        settle(cluster.nodes)
+        self.assertIn("unavailable while it is lost", first.martletctl("region", "add", "ap"))
+        settle(cluster.nodes)
+        self.assertIn("unavailable while it is lost", first.martletctl("status"))
+        self.assertEqual(first.call("SET", "key", "old"), b"OK")
+        cluster.wan.cut()
+        self.assert_refused(first, "SET", "key", "new")
+
+    def test_idle_nodes_notice_a_cut_that_spares_the_witness(self) -> None:
+        cluster = self.cluster({"eu": 2, "us": 2, WITNESS: 1}, spares_witness=True, shards=2)
+        cluster.form()
+        eu, us, _ = cluster.regions.values()
+
+        def reachable() -> list[int]:
+            pairs = [(node, "us") for node in eu] + [(node, "eu") for node in us]
+            return [regions_seen_by(node)[name]["reachable"] for node, name in pairs]
+
+        # The comparisons after a start would notice the cut.
+        time.sleep(15)
+        cluster.wan.cut()
+        started = time.monotonic()
+        wait_for("the cut to be noticed", lambda: reachable() == [0] * 4)
+        self.assertLess(time.monotonic() - started, 30)
+        cluster.wan.heal()
+        wait_for("the cut to end", lambda: reachable() == [2] * 4)
+
+    def test_local_writes_beyond_the_rate_limit_fail_no_global_write(self) -> None:
+        settings = {"wan-rate-max": "2mb", "request-timeout-ms": 3000}
+        cluster = self.cluster({"eu": 3, "us": 3}, False, **settings)
+        cluster.form()
+        eu, us = cluster.regions.values()
+        eu[0].martletctl("keyspace", "set", "0:", "scope=global")
+        settle(cluster.nodes)
+        client = self.load(eu[0])
+        large = os.urandom(8 << 20)
+        eu[0].call("SET", "large", large)
+        for number in range(100):
+            eu[0].call("SET", f"small:{number}", large[: 40 << 10])
+        self.progress(client)
+        wait_for("the large value", lambda: us[0].call("STRLEN", "large") == len(large))
+        wait_for("the others", lambda: has_caught_up(eu, lag_seconds_max=1))
+        self.finish(client)
 
     def test_a_round_trip_of_half_a_second_is_no_failure(self) -> None:
         cluster = self.cluster({"eu": 3, "us": 3}, **{"probe-period-ms": 500})
