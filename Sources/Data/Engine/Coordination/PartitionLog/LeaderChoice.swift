@@ -42,9 +42,11 @@ struct LeaderChoice: Sendable {
     private var avoided: [(node: NodeNumber, untilNs: UInt64)] = []
     /// The node that gets the commands until then, whatever its place.
     private var target: (node: NodeNumber, untilNs: UInt64)?
+    /// The node that has named the target, if one has.
+    private var referrer: NodeNumber?
     /// Whether the target's next refusal is one that it has sent before a petition.
     private var expectsRefusal = false
-    /// The last target that has refused a command.
+    /// The last target that has refused a command without naming another node.
     private var declined: (node: NodeNumber, untilNs: UInt64)?
 
     func avoids(_ node: NodeNumber, nowNs: UInt64) -> Bool {
@@ -67,18 +69,23 @@ struct LeaderChoice: Sendable {
         declined.map { $0.node == node && nowNs < $0.untilNs } ?? false
     }
 
+    func wasReferred(to node: NodeNumber, by other: NodeNumber, nowNs: UInt64) -> Bool {
+        referrer == other && target(nowNs: nowNs) == node
+    }
+
     /// `referrer` is about to refuse a command, and names another node.
     mutating func follow(
         _ node: NodeNumber, from referrer: NodeNumber, forNs: UInt64, nowNs: UInt64
     ) {
-        noteDeclined(by: referrer, nowNs: nowNs)
         target = (node, nowNs + forNs)
+        self.referrer = referrer
         expectsRefusal = false
     }
 
     /// This node has sent a petition to `node`.
     mutating func insist(on node: NodeNumber, expectsRefusal: Bool, untilNs: UInt64) {
         avoided.removeAll { $0.node == node }
+        if target?.node != node { referrer = nil }
         target = (node, untilNs)
         self.expectsRefusal = expectsRefusal
     }

@@ -166,6 +166,10 @@ extension PartitionLogs {
             let replicas = context.routing.logReplicas(of: partition)
             let isLater =
                 replicas.primaryPlace(of: advice.node) ?? 0 > replicas.primaryPlace(of: node) ?? 0
+            // Of two primaries that name each other, the earlier one has a reason not to lead.
+            if !isLater, all[index].choice.wasReferred(to: node, by: advice.node, nowNs: nowNs) {
+                return petition(node, after: advice, partition, &context)
+            }
             all[index].choice.follow(
                 advice.node, from: node, forNs: isLater ? Self.detourNs : Self.incumbencyNs,
                 nowNs: nowNs)
