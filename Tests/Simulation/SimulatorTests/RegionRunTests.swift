@@ -16,6 +16,10 @@ import Testing
         #expect(try SimulationResult(running: 8_004_444).findings == [])
     }
 
+    @Test func `confirmations of unchanged keys stay within the bound on requests`() throws {
+        #expect(try SimulationResult(acrossRegions: 7_700_003).findings == [])
+    }
+
     /// Seed 230 postpones a write whose copies differ. Seed 239 verifies a hot partition.
     @Test(arguments: [230, 239] as [UInt64])
     func `postponed writes and comparisons between regions end`(seed: UInt64) throws {
