@@ -120,6 +120,7 @@ public enum Invocation: Sendable {
         _ parser: CommandImplementation.KeyParser, ofClient: Bool
     ) throws(CommandFailure) -> KeyRequest {
         var all = arguments.arguments(from: 0)
+        if let order = spec.fieldOrder { all = order.canonical(all) }
         var body = try parser(ArgumentList(all))
         // A client's large reply is streamed, so no worker has to build all of it.
         if ofClient, body.elements != nil { body.elementCount = nil }

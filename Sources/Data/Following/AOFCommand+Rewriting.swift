@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletEssentials
 public import MartletRDB
 
@@ -15,9 +16,16 @@ extension AOFCommand {
         return index.flatMap(integer(at:)).flatMap { UInt64(exactly: $0) }
     }
 
+    /// Drops the options that only a replica takes, and puts the others in their usual order.
+    public mutating func normalizeOptions() {
+        arguments = CommandTable.canonical(arguments)
+        removeDeduplicationOption()
+        removeLimitOfExactTrim()
+    }
+
     /// Redis logs an approximate trim as an exact one, but keeps its `LIMIT`. It ignores that
     /// when it loads the log, and rejects it from a client.
-    public mutating func removeLimitOfExactTrim() {
+    private mutating func removeLimitOfExactTrim() {
         guard name == "xadd" || name == "xtrim" else { return }
         var index = 2
         while let option = keyword(at: index), index + 1 < arguments.count {

@@ -25,6 +25,7 @@ public enum Translation: Sendable, Equatable {
     public init(_ command: AOFCommand, arrivalMs: UInt64, _ selection: KeySelection) {
         switch command.name {
         case "ping", "select", "multi", "exec", "replconf", "script": self = .nothing
+        case _ where command.onlyDeduplicates: self = .nothing
         case "publish", "spublish": self = .message
         case "flushall": self = .flush(database: nil)
         case "flushdb": self = .flush(database: command.database)
@@ -67,7 +68,7 @@ public enum Translation: Sendable, Equatable {
             self = .refused(reason: "\(name) may read an excluded key", key: keys.last)
         } else {
             command.makeExpiryAbsolute(nowMs: Int64(clamping: arrivalMs))
-            command.removeLimitOfExactTrim()
+            command.normalizeOptions()
             self = .write(command.parts(omitting: selection.excludes))
         }
     }

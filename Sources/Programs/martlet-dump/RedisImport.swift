@@ -288,7 +288,8 @@ struct RedisImport {
             }
             command.arguments = command.arguments[..<3] + (replaces ? ["REPLACE".storedBytes] : [])
         }
-        command.removeLimitOfExactTrim()
+        guard !command.onlyDeduplicates else { return }
+        command.normalizeOptions()
         let flags = CommandUse(in: ArgumentList(command.arguments))?.spec.flags ?? []
         // Redis logs a PFCOUNT that has updated its cache.
         guard !flags.contains(.readonly) else { return }

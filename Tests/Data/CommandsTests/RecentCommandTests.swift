@@ -11,7 +11,7 @@ import Testing
 
     private static func text(_ reply: Reply) -> String {
         switch reply {
-        case .array(let items), .map(let items), .keyed(let items):
+        case .array(let items), .map(let items), .keyed(let items), .pairs(let items):
             items.map(text).joined(separator: " ")
         case .bulk(let bytes): String(decoding: bytes, as: UTF8.self)
         case .integer(let number): "\(number)"
@@ -38,6 +38,81 @@ import Testing
         ] {
             #expect(Double(text)?.replyText == text)
         }
+    }
+
+    @Test mutating func `options may follow the fields of a hash`() {
+        expect(
+            """
+            HSET h f 1 NX 2 = 2;HEXPIRE h 10 FIELDS 1 f NX = 1;HEXPIRE h 20 FIELDS 1 f NX = 0
+            HEXPIRE h 30 FIELDS 2 f NX = 1 1;HPEXPIREAT h 2000 FIELDS 2 f NX GT = 0 0
+            HEXPIRE h 5 FIELDS 1 f g = ERR;HEXPIRE h 5 FIELDS 1 f NX XX = ERR
+            HEXPIRE h 5 FIELDS 1 f NX FIELDS 4 g = ERR;HEXPIRE h 5 FIELDS 3 f NX = ERR
+            HSETEX h FIELDS 1 a 1 FNX EX 7 = 1;HSETEX h FIELDS 1 a 2 FNX = 0
+            HSETEX h FXX FIELDS 1 a 3 KEEPTTL = 1;HTTL h FIELDS 1 a = 7
+            HSETEX h FIELDS 1 a 1 EX = ERR;HGETEX h FIELDS 1 a PERSIST = 3;HTTL h FIELDS 1 a = -1
+            """)
+    }
+
+    @Test func `options are forwarded in the order that earlier releases parse`() {
+        let words = { (line: String) in line.split(separator: " ").map { Array($0.utf8) } }
+        guard
+            case .key(let request) = Invocation.interpret(
+                arguments: words("HSETEX h FIELDS 1 a 1 PX 5"))
+        else { return #expect(Bool(false), "not a command on one key") }
+        #expect(request.arguments == words("HSETEX h PX 5 FIELDS 1 a 1"))
+    }
+
+    @Test mutating func `BITOP compares its first source with the others`() {
+        // The digits are 0x30 plus their value.
+        expect(
+            """
+            SET a 77 = OK;SET b 1 = OK;SET c 388 = OK
+            BITOP DIFF d a b c = 3;BITFIELD d GET u8 0 GET u8 8 GET u8 16 = 4 7 0
+            BITOP DIFF1 d a b c = 3;BITFIELD d GET u8 0 GET u8 8 GET u8 16 = 0 8 56
+            BITOP ANDOR d a b c = 3;BITFIELD d GET u8 0 GET u8 8 GET u8 16 = 51 48 0
+            BITOP ONE d a b c = 3;BITFIELD d GET u8 0 GET u8 8 GET u8 16 = 4 15 56
+            BITOP ONE d a a a = 2;BITCOUNT d = 0;BITOP DIFF d a a = 2;BITCOUNT d = 0
+            BITOP DIFF1 d none b b = 1;GET d = 1;BITOP ANDOR d none none = 0;EXISTS d = 0
+            BITOP DIFF d a = ERR;BITOP ONE d a = 2;GET d = 77
+            """)
+    }
+
+    @Test mutating func `AGGREGATE COUNT adds the weights of the sources`() {
+        expect(
+            """
+            ZADD x 5 a 6 b = 2;ZADD y 7 b inf c = 2
+            ZUNION 2 x y AGGREGATE COUNT WITHSCORES = a 1 c 1 b 2
+            ZINTERSTORE z 2 x y WEIGHTS 2 0.5 AGGREGATE COUNT = 1;ZSCORE z b = 2.5
+            ZINTERSTORE z 2 x y WEIGHTS inf -inf AGGREGATE COUNT = 1;ZSCORE z b = 0
+            """)
+    }
+
+    @Test mutating func `XADD does not pretend to deduplicate`() {
+        for line in ["XADD s IDMP p 1 * f v", "XADD s MAXLEN 5 IDMPAUTO p * f v"] {
+            #expect(store.run(line: line).errorLine?.message.contains("DCALL ONCE") == true)
+        }
+        expect("EXISTS s = 0")
+    }
+
+    @Test mutating func `trimmed entries are no lag`() {
+        func group(last: Int, read: String, lag: String) -> String {
+            "XINFO GROUPS s = name g consumers 1 pending 0 last-delivered-id \(last)-0 "
+                + "entries-read \(read) lag \(lag)"
+        }
+        func read(_ id: Int) -> String {
+            "XREADGROUP GROUP g c NOACK COUNT 1 STREAMS s > = s \(id)-0 f v"
+        }
+        for id in 1...9 { expect("XADD s \(id) f v = \(id)-0") }
+        for step in [
+            "XGROUP CREATE s g 0 = OK", read(1), "XTRIM s MAXLEN 5 = 4",
+            group(last: 1, read: "1", lag: "5"), read(5), group(last: 5, read: "5", lag: "4"),
+            "XDEL s 6 = 1", read(7), group(last: 7, read: "nil", lag: "nil"), read(8), read(9),
+            group(last: 9, read: "9", lag: "0"), "XADD s 10 f v = 10-0", "XTRIM s MAXLEN 0 = 5",
+            group(last: 9, read: "9", lag: "0"),
+            // A count that an earlier release has left too low.
+            "XGROUP SETID s g 10 ENTRIESREAD 7 = OK", "XADD s 11 f v = 11-0", read(11),
+            group(last: 11, read: "11", lag: "0"),
+        ] { expect(step) }
     }
 
     @Test mutating func `strings are set and deleted on conditions`() {

@@ -79,7 +79,8 @@ struct StreamDifferentialTests {
             }
         }
 
-        /// Without times, and without the figures of Redis' radix tree.
+        /// Without times, the figures of Redis' radix tree, and the counters of groups, which Redis
+        /// 7.0 gets wrong after a trim.
         private static func masked(_ reply: Reply, _ hasIdle: Bool) -> Reply {
             func masked(_ items: [Reply]) -> [Reply] {
                 var items = items
@@ -88,7 +89,9 @@ struct StreamDifferentialTests {
                 {
                     items.removeSubrange(newer...newer + 1)
                 }
-                let names: [Reply] = ["idle", "radix-tree-keys", "radix-tree-nodes"].map {
+                let names: [Reply] = [
+                    "idle", "radix-tree-keys", "radix-tree-nodes", "entries-read", "lag",
+                ].map {
                     .bulk($0)
                 }
                 return items.indices.map { index in

@@ -7,10 +7,21 @@ import Testing
         ("SET k EX NX EX 1", "SET k EX NX PXAT 6000"), ("SET k v PXAT 1", "SET k v PXAT 1"),
         ("RESTORE k 5 p", "RESTORE k 5005 p ABSTTL"), ("RESTORE k 0 p", "RESTORE k 0 p"),
         ("XTRIM k MAXLEN = 5 LIMIT 100", "XTRIM k MAXLEN = 5"),
+        ("XADD k IDMP p * MAXLEN = 3 LIMIT 9 5-0 IDMP v", "XADD k MAXLEN = 3 5-0 IDMP v"),
+        ("XADD k NOMKSTREAM MINID 2 IDMPAUTO p 5-0 f v", "XADD k NOMKSTREAM MINID 2 5-0 f v"),
+        ("HSETEX k FIELDS 1 f v FNX PXAT 9", "HSETEX k FNX PXAT 9 FIELDS 1 f v"),
         ("MSETNX a 1 a 2", "MSET a 1 a 2"),
     ])
     func `a command gets a form that does not depend on when it runs`(given: String, sent: String) {
         #expect(translate(words(given)) == .write([words(sent)]))
+    }
+
+    @Test(arguments: [
+        "XADD k IDMP p 1 * f v", "XADD k MAXLEN ~ 5 IDMPAUTO p * f v", "XCFGSET k IDMP-DURATION 9",
+        "XIDMPRECORD k p 1 5-0",
+    ])
+    func `a duplicate and the state of deduplication change nothing`(given: String) {
+        #expect(translate(words(given)) == .nothing)
     }
 
     @Test func `what cannot be applied is refused with its key`() {

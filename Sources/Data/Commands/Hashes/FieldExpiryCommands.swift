@@ -11,6 +11,7 @@ enum FieldExpiryCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .update])],
             complexity: "O(N) for N fields",
             summary: "Set the TTL of hash fields in seconds",
+            fieldOrder: .ofExpire,
             run: .key(expire(.seconds, isAbsolute: false))),
         CommandSpec(
             "hpexpire", arity: -6, group: .hash, since: "9.0.0",
@@ -19,6 +20,7 @@ enum FieldExpiryCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .update])],
             complexity: "O(N) for N fields",
             summary: "Set the TTL of hash fields in milliseconds",
+            fieldOrder: .ofExpire,
             run: .key(expire(.milliseconds, isAbsolute: false))),
         CommandSpec(
             "hexpireat", arity: -6, group: .hash, since: "9.0.0",
@@ -27,6 +29,7 @@ enum FieldExpiryCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .update])],
             complexity: "O(N) for N fields",
             summary: "Make hash fields expire at a Unix time in seconds",
+            fieldOrder: .ofExpire,
             run: .key(expire(.seconds, isAbsolute: true))),
         CommandSpec(
             "hpexpireat", arity: -6, group: .hash, since: "9.0.0",
@@ -35,6 +38,7 @@ enum FieldExpiryCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .update])],
             complexity: "O(N) for N fields",
             summary: "Make hash fields expire at a Unix time in milliseconds",
+            fieldOrder: .ofExpire,
             run: .key(expire(.milliseconds, isAbsolute: true))),
         CommandSpec(
             "httl", arity: -5, group: .hash, since: "9.0.0",
@@ -83,6 +87,7 @@ enum FieldExpiryCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .insert])],
             complexity: "O(N) for N fields",
             summary: "Set fields of a hash together with their TTL",
+            fieldOrder: .ofSet,
             run: .key(setWithExpiry)),
         CommandSpec(
             "hgetex", arity: -5, group: .hash, since: "9.0.0",
@@ -91,6 +96,7 @@ enum FieldExpiryCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .access, .update])],
             complexity: "O(N) for N fields",
             summary: "Get fields of a hash and change their TTL",
+            fieldOrder: .ofGet,
             run: .key(getWithExpiry)),
     ]
 

@@ -7,20 +7,28 @@ struct ScoreCombination: Sendable {
 
     enum Aggregate: Sendable {
         case sum, min, max
+        /// The sum of the weights of the sources that have the member.
+        case count
 
         init(_ keyword: Keyword) throws(CommandFailure) {
             switch keyword {
             case "sum": self = .sum
             case "min": self = .min
             case "max": self = .max
+            case "count": self = .count
             default: throw .syntax
             }
+        }
+
+        /// What one source contributes.
+        fileprivate func share(of score: Double, weight: Double) -> Double {
+            self == .count ? weight : score * weight
         }
 
         /// `other` may be NaN, as infinity times a weight of 0.
         fileprivate func combine(_ score: Double, _ other: Double) -> Double {
             switch self {
-            case .sum: (score + other).zeroIfNaN
+            case .sum, .count: (score + other).zeroIfNaN
             case .min: other < score ? other : score
             case .max: other > score ? other : score
             }
@@ -73,7 +81,7 @@ struct ScoreCombination: Sendable {
 
     private mutating func unite(_ source: [ScoredMember], _ weight: Double) throws(CommandFailure) {
         for other in source {
-            let score = (other.score * weight).zeroIfNaN
+            let score = aggregate.share(of: other.score, weight: weight).zeroIfNaN
             if let slot = slotOfMember[other.member], let old = slots[slot]?.score {
                 slots[slot]?.score = aggregate.combine(old, score)
                 continue
@@ -96,7 +104,8 @@ struct ScoreCombination: Sendable {
             guard let slot = oldSlotOfMember[other.member], var kept = oldSlots[slot] else {
                 continue
             }
-            kept.score = aggregate.combine(kept.score, other.score * weight)
+            kept.score = aggregate.combine(
+                kept.score, aggregate.share(of: other.score, weight: weight))
             slotOfMember[kept.member] = slots.count
             slots.append(kept)
         }

@@ -36,6 +36,11 @@ struct StreamTrim: Sendable {
                 policy = given
             } else if isAdd, keyword == "nomkstream" {
                 createsStream = false
+            } else if isAdd, keyword == "idmp" || keyword == "idmpauto" {
+                // Ignoring the option would add the entry again for each retry.
+                throw CommandFailure(
+                    "ERR IDMP and IDMPAUTO are not supported: use DCALL ONCE to add an entry at "
+                        + "most once")
             } else {
                 guard isAdd else { throw .syntax }
                 _ = try StreamAddition.RequestedID(arguments.argument(end))

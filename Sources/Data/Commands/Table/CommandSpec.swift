@@ -25,6 +25,8 @@ public struct CommandSpec: Sendable {
     /// Whether it is refused until the cluster has the feature level of collections. The groups of
     /// the collection types imply it.
     public let needsCollections: Bool
+    /// Set if options may follow the fields.
+    let fieldOrder: FieldOrder?
     let implementation: CommandImplementation
 
     init(
@@ -32,7 +34,7 @@ public struct CommandSpec: Sendable {
         flags: CommandFlags, categories: CommandCategories, keys: [KeySpec] = [],
         channels: ChannelSpec? = nil, tips: [String] = [], complexity: String = "", summary: String,
         deprecation: Deprecation? = nil, subcommands: [CommandSpec] = [],
-        isInternal: Bool = false, needsCollections: Bool = false,
+        isInternal: Bool = false, needsCollections: Bool = false, fieldOrder: FieldOrder? = nil,
         run implementation: CommandImplementation = .session
     ) {
         self.name = name
@@ -52,6 +54,7 @@ public struct CommandSpec: Sendable {
         self.needsCollections =
             needsCollections
             || [.hash, .set, .sortedSet, .list, .hyperloglog, .geo, .stream].contains(group)
+        self.fieldOrder = fieldOrder
         self.implementation = implementation
     }
 

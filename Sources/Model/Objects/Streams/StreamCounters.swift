@@ -24,15 +24,20 @@ public struct StreamCounters: Sendable {
 
     /// How many entries the group has yet to read; nil if that is unknown.
     public func lag(of group: StreamGroup) -> Int64? {
-        guard metadata.entriesAdded > 0 else { return 0 }
+        guard metadata.entriesAdded > 0, length > 0 else { return 0 }
+        // Entries that were trimmed before the group read them are not counted.
+        if group.lastDeliveredID < firstID, !hasGap(from: .zero) { return Int64(length) }
         let counted = hasGap(from: group.lastDeliveredID) ? nil : group.entriesRead
         let read = counted ?? entriesAdded(upTo: group.lastDeliveredID)
         return read.map { metadata.entriesAdded - $0 }
     }
 
-    /// Moves the group to the entry that follows its position.
+    /// Moves the group to the entry that follows its position. Its count goes on only if no entry
+    /// can have been removed in between, and is corrected at the stream's end.
     public func advance(_ group: inout StreamGroup, to id: StreamID) {
-        if let read = group.entriesRead, read < .max, !hasGap(from: id) {
+        if let read = group.entriesRead, read < .max, id != metadata.lastID,
+            group.lastDeliveredID >= firstID, !hasGap(from: group.lastDeliveredID)
+        {
             group.entriesRead = read + 1
         } else {
             group.entriesRead = entriesAdded(upTo: id)
