@@ -9,6 +9,8 @@ public struct ConsistencyOverride: Sendable, Equatable {
     public static let timeoutMsMax = 3_600_000
 
     public var quorums = Quorums()
+    /// Set by `CLIENT NO-TOUCH`.
+    public var leavesUseUnchanged = false
     /// 0 for none.
     private var timeout: UInt32 = 0
 

@@ -47,4 +47,29 @@ extension ClusterScenarios.CacheScenarios {
         try waitForSize(left * 1000...left * 1000, at: cluster[2])
         #expect(try cluster[2].call("EXISTS", "queue") == .integer(1))
     }
+
+    @Test func `reads after CLIENT NO-TOUCH keep no key from eviction`() throws {
+        // With one replica, half of the commands are forwarded.
+        let cluster = try Cluster(nodes: 2, ["n": "1"])
+        try wait(for: "a bound") {
+            try cluster[0].martletctl("keyspace", "set", "c:", "size-max=200k", "evict=lru")
+                .isSuccess
+        }
+        let value = String(repeating: "v", count: 1000)
+        let (used, scanned) = ((0..<20).map { "c:used:\($0)" }, (0..<20).map { "c:scan:\($0)" })
+        let (client, scanner) = (try cluster[0].connect(), try cluster[0].connect())
+        #expect(try scanner.call("CLIENT", "NO-TOUCH", "ON") == .ok)
+        _ = try client.pipeline((used + scanned).map { ["SET", $0, value] })
+        var count = 0
+        try wait(for: "the scanned keys to be evicted", within: .seconds(60), every: 50_000) {
+            _ = try client.pipeline((count..<count + 10).map { ["SET", "c:new:\($0)", value] })
+            count += 10
+            _ = try scanner.pipeline(used.map { ["TOUCH", $0] })
+            _ = try scanner.call(["MGET"] + scanned)
+            _ = try scanner.call(
+                ["EVAL", "return redis.call('MGET', unpack(KEYS))", "20"] + scanned)
+            return try scanner.pipeline(scanned.map { ["GET", $0] }).allSatisfy { $0 == .null }
+        }
+        #expect(try client.call(["EXISTS"] + used).integer ?? 0 > used.count / 2)
+    }
 }

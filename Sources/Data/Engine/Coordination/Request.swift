@@ -78,6 +78,12 @@ public struct Request: Sendable {
 
     @inline(__always) var isTransactionStep: Bool { locking == .claims || locking == .exempt }
 
+    /// Whether it resets the key's idle time and protects it from eviction. As in Redis, `TOUCH`
+    /// does so even after `CLIENT NO-TOUCH`.
+    @inline(__always) var countsAsUse: Bool {
+        operation.countsAsAccess && (!consistency.leavesUseUnchanged || operation.name == "touch")
+    }
+
     /// Rejecting it would waste the transaction's work, and keep its keys locked.
     var endsTransaction: Bool {
         operation.isDecision || operation.transactionStep != nil && claim == nil

@@ -18,8 +18,8 @@ struct ClientCommands: CommandHandler {
         },
         .clientList: { $0.listClients($1) },
         .clientKill: { $0.killClients($1) },
-        .clientNoEvict: { $0.setFlag($1[2]) { $0.isExemptFromEviction = $1 } },
-        .clientNoTouch: { $0.setFlag($1[2]) { $0.leavesUseUnchanged = $1 } },
+        .clientNoEvict: { $0.setFlag($1[2]) { $0.info.isExemptFromEviction = $1 } },
+        .clientNoTouch: { $0.setFlag($1[2]) { $0.consistency.leavesUseUnchanged = $1 } },
         .clientPause: { $0.pauseClients($1) },
         .clientUnpause: { group, _ in group.unpauseClients() },
         .clientUnblock: { $0.unblock($1) },
@@ -44,10 +44,10 @@ struct ClientCommands: CommandHandler {
         answer(.ok)
     }
 
-    private func setFlag(_ text: [UInt8], _ set: (ClientInfo, Bool) -> Void) {
+    private func setFlag(_ text: [UInt8], _ set: (ClientSession, Bool) -> Void) {
         switch Keyword(text) {
-        case "on": set(info, true)
-        case "off": set(info, false)
+        case "on": set(session, true)
+        case "off": set(session, false)
         default: return answer(.error("ERR syntax error"))
         }
         answer(.ok)

@@ -53,7 +53,7 @@ extension ClientSession {
         }
         if !state.isOpen { flags += "c" }
         if info.isExemptFromEviction { flags += "e" }
-        if info.leavesUseUnchanged { flags += "T" }
+        if consistency.leavesUseUnchanged { flags += "T" }
         return flags.isEmpty ? "N" : flags
     }
 }

@@ -69,7 +69,6 @@ struct ConnectionCommands: CommandHandler {
         session.options.database = .zero
         info.name = ""
         info.isExemptFromEviction = false
-        info.leavesUseUnchanged = false
         session.options.quorums.wanted = ConsistencyOverride()
         session.endTracking()
         session.logOut()

@@ -20,7 +20,6 @@ public final class ClientInfo {
     /// Replies that the kernel has not taken yet.
     public var outputBytes = 0
     var isExemptFromEviction = false
-    var leavesUseUnchanged = false
 
     init(id: Int64, now: Now) {
         self.id = id

@@ -86,7 +86,7 @@ enum Evaluator {
         // Only a read repair asks whether it would write.
         case .step: return .reply(.ok)
         case nil, .dynamoImport, .transaction, .optimisticRead:
-            if request.operation.countsAsAccess {
+            if request.countsAsUse {
                 cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)
             }
             var input =

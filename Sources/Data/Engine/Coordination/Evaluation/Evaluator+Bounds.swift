@@ -33,7 +33,7 @@ extension Evaluator {
         {
             return .reply(TransactionStep.boundExceeded)
         }
-        if context.bounds.all[bound].bound.evicts, request.operation.countsAsAccess {
+        if context.bounds.all[bound].bound.evicts, request.countsAsUse {
             context.bounds.all[bound].uses.note(request.key.position)
         }
         return evaluation

@@ -11,6 +11,9 @@ struct ForwardRequest: InFlight {
     /// Set in the ID of an attempt after `wasLate`, so that a duplicate of the first refusal is not
     /// taken for a refusal of the second attempt.
     static let secondTry: UInt64 = 1 << 31
+    /// Set in the ID for `CLIENT NO-TOUCH`. Earlier releases only echo it, and count the use.
+    static let noTouch: UInt64 = 1 << 30
+    static let flags = secondTry | noTouch
 
     let entry: EntryID
     /// The attempt in flight, and the one before it if a read was hedged.

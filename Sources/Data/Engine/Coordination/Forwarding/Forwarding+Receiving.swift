@@ -33,6 +33,7 @@ extension Forwarding {
                 origin: origin, key: ObjectKey(command.key, in: database),
                 operation: command.operation,
                 consistency: Consistency(consistency, n: context.routing.replicaCount))
+            request.consistency.leavesUseUnchanged = id & ForwardRequest.noTouch != 0
             request.unwrap(context.now)
             guard context.confirmation.isFresh, context.accepts(header, about: request.key) else {
                 replies.refuse(request, CoordinationError.topologyChanging, .epoch, &context)

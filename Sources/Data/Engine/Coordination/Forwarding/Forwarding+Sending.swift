@@ -160,7 +160,8 @@ extension Forwarding {
             ? request.operation : forwardedRead(request, to: node, context)
         if request.mayStream { operation = StreamedRead.wrap(operation) }
         let message = PeerMessage.forward(
-            id: isSecondTry == true ? number | ForwardRequest.secondTry : number,
+            id: number | (isSecondTry == true ? ForwardRequest.secondTry : 0)
+                | (request.consistency.leavesUseUnchanged ? ForwardRequest.noTouch : 0),
             consistency: consistency,
             arguments: KeyRequest(
                 key: request.key.bytes, operation: operation, database: request.key.database
@@ -176,7 +177,7 @@ extension Forwarding {
         _ responseID: UInt64, _ bytes: [UInt8], from node: NodeNumber, _ queues: inout KeyQueues,
         _ replies: inout Replies, _ context: inout ShardContext
     ) -> LaneID? {
-        let (number, nowNs) = (responseID & ~ForwardRequest.secondTry, context.now.monotonicNs)
+        let (number, nowNs) = (responseID & ~ForwardRequest.flags, context.now.monotonicNs)
         // A late response.
         guard isInFlight(number),
             let (id, askedNs, other) = requests.update(
@@ -208,7 +209,7 @@ extension Forwarding {
         _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ replies: inout Replies,
         _ context: inout ShardContext
     ) -> LaneID? {
-        let (number, nowNs) = (responseID & ~ForwardRequest.secondTry, context.now.monotonicNs)
+        let (number, nowNs) = (responseID & ~ForwardRequest.flags, context.now.monotonicNs)
         // A late or repeated refusal.
         guard var forward = requests[number],
             refusal == nil || forward.expects(responseID, from: node), forward.remove(node) != nil

@@ -44,6 +44,8 @@ public struct Consistency: Sendable, Equatable {
     private var counts: (r: Count, w: Count, pr: Count, pw: Count, dw: Count)
     /// The number of replicas that `r`, `w` and the others are resolved for.
     private var n: UInt8 = 1
+    /// See `Request.countsAsUse`.
+    var leavesUseUnchanged = false
     public var timeoutMs: UInt32
 
     public init(r: Int, w: Int, pr: Int = 0, pw: Int = 0, dw: Int = 0, timeoutMs: UInt32) {

@@ -185,6 +185,7 @@ public struct ConsistencyRules: Sendable {
 extension Consistency {
     fileprivate func replaced(by wanted: ConsistencyOverride) -> Consistency {
         var result = replaced(by: wanted.quorums)
+        result.leavesUseUnchanged = wanted.leavesUseUnchanged
         if let timeoutMs = wanted.timeoutMs { result.timeoutMs = UInt32(clamping: timeoutMs) }
         return result
     }
