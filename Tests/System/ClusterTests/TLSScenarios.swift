@@ -138,6 +138,15 @@ extension ClusterScenarios.TLSScenarios {
         }
     }
 
+    @Test func `a CA of clients in the place of the nodes' is told where it belongs`() throws {
+        let (files, clients) = (try Certificates(), try Certificates())
+        let node = try Server("node", settings: files.settings("yes"))
+        node.settings["tls-ca-cert-file"] = clients.path("ca.crt")
+        try node.launch()
+        #expect(try node.process?.wait() == .exited(1))
+        #expect(node.log.contains("belongs in 'tls-client-ca-file'"))
+    }
+
     @Test func `stalled and malformed handshakes keep nobody out`() throws {
         let files = try Certificates()
         let node = try start(1, files.settings("yes"))[0]

@@ -79,9 +79,15 @@ struct LoadedCertificates {
         do throws(TLSError) {
             expiry = try context.verifyOwnCertificate()
         } catch {
+            let advice =
+                settings.caFile.isEmpty || !settings.clientCAFile.isEmpty
+                ? ""
+                : ". 'tls-ca-cert-file' must have the CA of the nodes; a CA that issues only "
+                    + "client certificates belongs in 'tls-client-ca-file'"
             throw TLSError(
                 "\(settings.certificateFile) is not a valid node certificate under the CAs in "
-                    + "\(settings.caFile.isEmpty ? "that file" : settings.caFile): \(error)")
+                    + "\(settings.caFile.isEmpty ? "that file" : settings.caFile): \(error)"
+                    + advice)
         }
         nodeExpiry = expiry.first ?? 0
         caExpiry = expiry.dropFirst().min() ?? nodeExpiry
