@@ -73,6 +73,7 @@ extension Configuration {
     public var boundAddresses: [(setting: String, address: SocketAddress)] {
         listeners.compactMap(\.tcp).map { ("listen", $0) }
             + [("peer-listen", peerListen), ("admin-listen", adminListen)]
+            + (sentinelListen.map { [("sentinel-listen", $0)] } ?? [])
     }
 
     private func checkAddresses() throws(ConfigurationError) {

@@ -13,9 +13,11 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var unixSocketPermissions = 0
     public internal(set) var peerListen = SocketAddress(host: "", port: 0)
     public internal(set) var adminListen = SocketAddress(host: "", port: 0)
+    public internal(set) var sentinelListen: SocketAddress?
     public internal(set) var advertise: SocketAddress?
     public internal(set) var peerAdvertise: SocketAddress?
     public internal(set) var adminAdvertise: SocketAddress?
+    public internal(set) var sentinelAdvertise: SocketAddress?
 
     // Security.
     public internal(set) var password = Secret("")

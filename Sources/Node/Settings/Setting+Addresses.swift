@@ -32,6 +32,15 @@ extension Setting {
             that other machines can reach needs a 'password' (see 'protected-mode').
             """),
         Setting(
+            .addresses, "sentinel-listen", \.sentinelListen,
+            Automatic(Address(), word: ""), default: "",
+            "address of a port that is only a Redis Sentinel",
+            """
+            For clients that reject a sentinel which is also a data server, or that subscribe to all
+            its channels. It has the users and the TLS settings of the client port, which answers
+            SENTINEL in any case. Redis uses port 26379. Empty: no such port.
+            """),
+        Setting(
             .addresses, "advertise", \.advertise,
             Automatic(Address(), word: ""), default: "",
             "client address to announce, if not 'listen'",
@@ -57,6 +66,14 @@ extension Setting {
             Every node's status lists the admin addresses of all members, and martletctl connects to
             them for backups and autoscaling. For 0.0.0.0 or [::] the default uses the host of the
             peer address.
+            """),
+        Setting(
+            .addresses, "sentinel-advertise", \.sentinelAdvertise,
+            Automatic(Address(), word: ""), default: "",
+            "sentinel address to announce, if not 'sentinel-listen'",
+            """
+            Returned by SENTINEL SENTINELS on the other nodes' sentinel ports. For 0.0.0.0 or [::]
+            the default uses the host of the announced client address.
             """),
     ]
 }

@@ -99,13 +99,12 @@ extension Setting {
             Running scripts also count towards 'client-memory'.
             """),
         Setting(
-            .clients, "sentinel-name", \.sentinelName,
-            BoundedText(range: 1...255, placeholder: "NAME"),
+            .clients, "sentinel-name", \.sentinelName, ServiceName(),
             default: "mymaster", isChangeable: true, agreement: .same,
             "the service name that Sentinel clients ask for",
             """
             Every node answers Sentinel's discovery commands on its client port, and names a node
-            that is up as the master of this service.
+            that is up as the master of this service. That needs 'cluster-mode no'.
             """),
         Setting(
             .clients, "notify-keyspace-events", \.keyEventClasses, EventLetters(),
@@ -126,4 +125,20 @@ extension Setting {
             200 bytes. The same happens above 384mb, which is the only limit if this is 0.
             """),
     ]
+}
+
+/// Clients split Sentinel's events at spaces.
+private struct ServiceName: SettingType {
+    private let text = BoundedText(range: 1...255, placeholder: "NAME")
+
+    let placeholder = "NAME"
+    let rule = "one word without spaces or control characters, of 1 to 255 bytes"
+
+    func parse(_ name: String) -> String? { name.utf8.contains(0x20) ? nil : text.parse(name) }
+
+    func format(_ value: String) -> String { value }
+
+    func tolerate(_ name: String) -> (value: String, warning: String)? {
+        text.parse(name).map { ($0, "has a space, so clients cannot parse +switch-master") }
+    }
 }

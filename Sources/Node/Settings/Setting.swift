@@ -130,7 +130,12 @@ public struct Setting: Sendable {
         _ texts: [String], in configuration: inout Configuration
     ) throws(ConfigurationError) {
         guard let refused = assign(texts, &configuration) else { return }
-        throw .invalidValue(name: name, rule: rule, text: isSecret ? nil : refused)
+        var scratch = configuration
+        let onlyLacksQuotes =
+            !isRepeatable && texts.count > 1 && assign([refused], &scratch) == nil
+        throw .invalidValue(
+            name: name, rule: onlyLacksQuotes ? "in quotes if it has a space" : rule,
+            text: isSecret ? nil : refused)
     }
 
     /// Like `set`, but also takes values with which an earlier release started, and then returns a

@@ -85,6 +85,13 @@ import Testing
         ("zone \"\\xg1\"", "x.conf:1: \\x needs two hexadecimal digits"),
         ("zone \"\\xff\"", "x.conf:1: not a text in UTF-8"),
         ("zone \"\\x00\"", "x.conf:1: not a text in UTF-8"),
+        ("zone east 1", "x.conf:1: 'zone' must be in quotes if it has a space, not 'east 1'"),
+        ("password two words", "x.conf:1: 'password' must be in quotes if it has a space"),
+        (
+            "sentinel-name = main store",
+            "x.conf:1: 'sentinel-name' must be one word without spaces or control characters, "
+                + "of 1 to 255 bytes, not 'main store'"
+        ),
         ("flush maybe", "x.conf:1: 'flush' must be yes or no, not 'maybe'"),
         (
             "partitions 100",

@@ -19,6 +19,17 @@ extension ClusterScenarios.MessagingScenarios {
         let (ports, count) = (cluster.ports, 300)
         let listener = try cluster[2].connect()
         _ = try listener.call("PSUBSCRIBE", "log.*")
+        let counted = try cluster[1].connect()
+        _ = try counted.call("SUBSCRIBE", "news")
+        for words in [
+            ["PUBSUB", "NUMSUB", "news"], ["PUBSUB", "CHANNELS"], ["PUBSUB", "NUMPAT"],
+            ["PUBSUB", "SHARDNUMSUB", "news"], ["CLUSTER", "KEYSLOT", "news"],
+            ["COMMAND", "COUNT"],
+        ] {
+            let script = ["EVAL", "return redis.call(unpack(ARGV))", "0"]
+            let replies = try cluster[0].connect().pipeline([words, script + words])
+            #expect(replies[0] == replies[1])
+        }
         let results = try concurrently(6) { client -> [Reply] in
             let connection = try RedisConnection(port: ports[client % 3])
             guard client > 0 else {

@@ -20,6 +20,9 @@ enum AuditedCommands {
     }
 
     static func includes(_ command: CommandID, _ arguments: [[UInt8]]) -> Bool {
+        if command == .sentinel {
+            return arguments.count > 1 && Keyword(arguments[1]) == "failover"
+        }
         guard isAudited[Int(command.rawValue)] else { return false }
         return command != .aclLog || arguments.last.map { Keyword($0) } == "reset"
     }

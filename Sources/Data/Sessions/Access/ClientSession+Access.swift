@@ -45,7 +45,7 @@ extension ClientSession {
     func updateScreening() {
         access.isScreened =
             !access.isAuthenticated || !user.isUnrestricted || desk.isMonitored || mode != .normal
-            || !subscriptions.isEmpty || tracking != nil
+            || !subscriptions.isEmpty || tracking != nil || isOnSentinelPort
     }
 
     /// Checks the command that is in the parser, and shows it to monitors.
@@ -76,6 +76,7 @@ extension ClientSession {
         guard access.isAuthenticated || CommandTable.spec(command).flags.contains(.noAuth) else {
             return .error("NOAUTH Authentication required.")
         }
+        if let refusal = refusalOnSentinelPort(of: command) { return refusal }
         if let refusal = refusalByRules(of: input.parser) { return refusal }
         if let refusal = refusalWhileSubscribed(of: command) { return refusal }
         if mode != .normal,

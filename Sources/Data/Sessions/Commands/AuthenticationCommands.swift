@@ -130,7 +130,8 @@ struct AuthenticationCommands: CommandHandler {
     private func welcome(_ greeting: Greeting) {
         if let name = greeting.name { info.name = String(decoding: name, as: UTF8.self) }
         if let version = greeting.version { session.options.encoder.version = version }
-        let mode = desk.configuration.isClusterMode ? "cluster" : "standalone"
+        let dataMode = desk.configuration.isClusterMode ? "cluster" : "standalone"
+        let mode = session.isOnSentinelPort ? "sentinel" : dataMode
         answer(
             .map([
                 .bulk("server"), .bulk("redis"),

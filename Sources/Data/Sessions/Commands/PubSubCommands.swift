@@ -5,6 +5,16 @@ internal import MartletRESP
 /// Publishing, subscribing, and `PUBSUB`.
 struct PubSubCommands: CommandHandler {
     let session: ClientSession
+    /// Takes the reply instead of the client, if a script has called `PUBSUB`.
+    private let done: ((Reply) -> Void)?
+
+    init(session: ClientSession) { self.init(session: session, done: nil) }
+
+    init(session: ClientSession, done: ((Reply) -> Void)?) {
+        (self.session, self.done) = (session, done)
+    }
+
+    private func answer(_ reply: Reply) { (done ?? session.answer)(reply) }
 
     static let handlers: Handlers = [
         .publish: { $0.publish($1, .channel) },
@@ -44,6 +54,7 @@ struct PubSubCommands: CommandHandler {
     private func publish(_ arguments: [[UInt8]], _ kind: ChannelSpec.Kind) {
         guard accepts(arguments, names: arguments[1...1]) else { return }
         let channel = Subscription(kind: kind, name: arguments[1])
+        guard !SentinelChannels.contains(channel) else { return answer(SentinelChannels.refusal) }
         let request = ChannelRequest.publish(
             ChannelMessage(channel: channel, payload: arguments[2]))
         let sequence = session.deferReply(bytes: channel.name.count + arguments[2].count)
@@ -100,7 +111,7 @@ struct PubSubCommands: CommandHandler {
         let isMuted = [.off, .skipThis].contains(session.options.replyMode)
         // What it is sent may take the client over its limits.
         for (index, name) in names.enumerated() where !session.state.isGone {
-            apply(Subscription(kind: kind, name: name))
+            apply(Subscription(kind: kind, name: name, isOnSentinelPort: session.isOnSentinelPort))
             let reply = confirmation(verb, kind, .bulk(name))
             let isLast = index == names.count - 1
             if !isLast || isMuted { session.push(reply) }
@@ -163,12 +174,11 @@ struct PubSubCommands: CommandHandler {
         guard desk.hasCollections, !desk.configuration.isClusterMode else {
             return answer(combine(lists([own])))
         }
-        let sequence = deferReply()
+        let finish = done ?? { [sequence = deferReply()] in complete(sequence, $0) }
         desk.askMembers(request.words) { members in
             let silent = Reply.error(
                 "NOQUORUM", .notDone, "a node has not reported its subscribers")
-            complete(
-                sequence, members.isComplete ? combine(lists(members.replies + [own])) : silent)
+            finish(members.isComplete ? combine(lists(members.replies + [own])) : silent)
         }
     }
 }

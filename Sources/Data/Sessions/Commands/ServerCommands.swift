@@ -10,7 +10,7 @@ struct ServerCommands: CommandHandler {
     let session: ClientSession
 
     static let handlers: Handlers = [
-        .info: { $0.report(.info($1)) },
+        .info: { $0.report($0.session.isOnSentinelPort ? .sentinelInfo($1) : .info($1)) },
         .configResetStat: { group, _ in group.report(.reset) },
         .time: { group, _ in group.tellTime() },
         .slowlogGet: { $0.getSlowlog($1) },

@@ -58,6 +58,7 @@ extension ClientSession {
                 audit(failure: text, of: ready.command, ready.words)
             }
             if ready.command == .exec { noteErrors(in: ready.reply) }
+            if desk.cut != nil { noteDuringCut(ready.reply, to: ready.command) }
             desk.noteAnswered(ready.command, ns: durationNs, isError: ready.reply.isError)
             host.noteForeground(ns: durationNs)
             // A transaction logs its commands when it ends.

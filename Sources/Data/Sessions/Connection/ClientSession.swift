@@ -37,6 +37,7 @@ public final class ClientSession {
     var schedule = SessionSchedule()
     var activity: SessionActivity
     var drain = SessionDrain()
+    var cutOutcome = NetworkCut.Outcome.none
     var streaming = SessionStreaming()
     var subscriptions = SessionSubscriptions()
     /// Messages that wait for the next reply.

@@ -15,6 +15,7 @@ struct SessionOptions {
     /// Nil until `RINGWATCH`.
     var ringWatch: RingWatch?
     var slotMap: ClientSlotMap
+    var isOnSentinelPort = false
 
     init(_ desk: ClientDesk) {
         quorums = SessionQuorums(desk)

@@ -71,6 +71,8 @@ public protocol ClientHost: AnyObject {
 /// What a client asks about the whole node, with the command's words.
 public enum NodeReport {
     case info([[UInt8]])
+    /// `INFO` on the sentinel port.
+    case sentinelInfo([[UInt8]])
     /// Of the commands that are named, or of all; a container stands for its subcommands.
     case latencies([[UInt8]])
     case memory

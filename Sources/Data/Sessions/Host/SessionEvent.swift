@@ -10,6 +10,7 @@ public enum SessionEvent {
 
     case closedIdle
     case closedPlaintext
+    case closedDuringCut
     case closedUnread(bytes: Int)
     case closedSlowMonitor
     case closedSlowSubscriber

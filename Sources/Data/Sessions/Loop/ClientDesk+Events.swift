@@ -10,8 +10,11 @@ extension ClientDesk {
     /// Begins to recover the previous process's transactions, which may hold clients back.
     public func open() { _ = janitor }
 
-    public func accept(_ stream: any ClientStream) -> ClientSession {
-        sessions.add(stream, desk: self)
+    public func accept(_ stream: any ClientStream, onSentinelPort: Bool = false) -> ClientSession {
+        let session = sessions.add(stream, desk: self)
+        session.options.isOnSentinelPort = onSentinelPort
+        session.updateScreening()
+        return session
     }
 
     public var allSessions: [ClientSession] { sessions.all }

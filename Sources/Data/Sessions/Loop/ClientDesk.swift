@@ -89,6 +89,8 @@ public final class ClientDesk {
     public private(set) lazy var scripts = ScriptDesk(self)
     /// The node is shutting down: see `SessionDrain`.
     public internal(set) var isDraining = false
+    /// Nil while the node reaches enough members.
+    var cut: NetworkCut?
     private var lastSlotMap: SlotMap?
     var cancelPauseTimer: (() -> Void)?
 

@@ -81,7 +81,8 @@ public final class ChannelHub: Sendable {
         if channel.kind == .channel {
             // Not under the lock: there may be many.
             for (pattern, glob) in state.withLock({ $0.patterns })
-            where glob.matches(channel.name) { matching.append(pattern) }
+            where pattern.isOnSentinelPort == channel.isOnSentinelPort && glob.matches(channel.name)
+            { matching.append(pattern) }
         }
         // Subscribers of several patterns get their messages in the same order in every run.
         matching[1...].sort { $0.name.lexicographicallyPrecedes($1.name) }
@@ -92,7 +93,8 @@ public final class ChannelHub: Sendable {
 
     /// Those of a kind that have subscribers.
     public func names(of kind: ChannelSpec.Kind) -> [[UInt8]] {
-        state.withLock { $0.subscribers }.keys.filter { $0.kind == kind }.map(\.name)
+        state.withLock { $0.subscribers }.keys
+            .filter { $0.kind == kind && !$0.isOnSentinelPort }.map(\.name)
     }
 
     func subscriberCount(of subscription: Subscription) -> Int {

@@ -4,10 +4,21 @@ internal import MartletRESP
 
 /// A loop's subscribers.
 extension ClientDesk {
-    /// Publishes on this node only.
+    /// Publishes an event of Sentinel, on this node only.
     public func announce(_ payload: String, on name: String) {
-        let channel = Subscription(kind: .channel, name: Array(name.utf8))
-        _ = serve(.publish(ChannelMessage(channel: channel, payload: Array(payload.utf8))))
+        for isOnSentinelPort in [false, true] {
+            let channel = Subscription(
+                kind: .channel, name: Array(name.utf8), isOnSentinelPort: isOnSentinelPort)
+            _ = publish(ChannelMessage(channel: channel, payload: Array(payload.utf8)))
+        }
+    }
+
+    /// Returns the number of receivers.
+    private func publish(_ message: ChannelMessage) -> Int {
+        let (receivers, loops) = shared.channels.publish(message)
+        for loop in loops where loop != index { node.onDesk(loop) { $0.deliverMessages() } }
+        if receivers > 0 { deliverMessages() }
+        return receivers
     }
 
     /// Carries out a request of this node's client or of a peer.
@@ -15,10 +26,9 @@ extension ClientDesk {
         let hub = shared.channels
         switch request {
         case .publish(let message):
-            let (receivers, loops) = hub.publish(message)
-            for loop in loops where loop != index { node.onDesk(loop) { $0.deliverMessages() } }
-            if receivers > 0 { deliverMessages() }
-            return .integer(Int64(receivers))
+            // A node of an earlier release passes on any message of its clients.
+            return .integer(
+                SentinelChannels.contains(message.channel) ? 0 : Int64(publish(message)))
         case .receivers(let channel): return .integer(Int64(hub.receiverCount(of: channel)))
         case .names(let kind, let pattern):
             let glob = pattern.map { Glob($0) }

@@ -5,6 +5,8 @@ internal import MartletRESP
 struct Subscription: Hashable, Sendable {
     let kind: ChannelSpec.Kind
     let name: [UInt8]
+    /// The sentinel port has channels of its own, so that `*` matches no message of an application.
+    var isOnSentinelPort = false
 
     /// About the memory that it takes in the session, its loop and the node. A parsed pattern
     /// is much larger than its text.

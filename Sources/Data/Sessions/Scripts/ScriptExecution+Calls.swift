@@ -89,7 +89,18 @@ extension ScriptExecution {
             return .query { [session, database] in
                 ScanCommands(session: session, in: database, done: $0).run(id, words, nil)
             }
-        default: return .reply(Self.notAllowed)
+        case .pubsubChannels, .pubsubShardChannels, .pubsubNumSub, .pubsubShardNumSub,
+            .pubsubNumPat:
+            if let refusal = ClientSession.refusalBySize(of: words, id) { return .reply(refusal) }
+            return .query { [session] in
+                PubSubCommands.handlers[id]?(PubSubCommands(session: session, done: $0), words)
+            }
+        case .clusterKeySlot: return .reply(.integer(Int64(Position(of: words[2]).slot)))
+        // `COMMAND`, and the `HELP` of any container.
+        default:
+            return .reply(
+                ClientSession.refusalBySize(of: words, id) ?? CommandTable.reply(to: id, words)
+                    ?? Self.notAllowed)
         }
     }
 
@@ -112,6 +123,7 @@ extension ScriptExecution {
             return .reply(.error("ERR the message is larger than 'value-max'"))
         }
         let channel = Subscription(kind: kind, name: words[1])
+        guard !SentinelChannels.contains(channel) else { return .reply(SentinelChannels.refusal) }
         guard transaction.buffer(ChannelMessage(channel: channel, payload: words[2])) else {
             return .abort(.error("ERR Script aborted: its messages exceeded the memory limit"))
         }

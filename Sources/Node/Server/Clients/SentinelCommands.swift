@@ -1,110 +1,102 @@
+internal import MartletAccessControl
 internal import MartletCommands
-internal import MartletEngine
 internal import MartletEssentials
+internal import MartletPlatform
 internal import MartletRESP
 internal import MartletSessions
 internal import MartletSettings
 
-/// `SENTINEL`: the part that clients use for discovery. Every node is a sentinel too.
+/// `SENTINEL` and `ROLE`: what clients use for discovery. Every node is a sentinel too.
 struct SentinelCommands: NodeCommandHandler {
     let session: ClientSession
     let node: NodeServices
 
     static let handlers: Handlers = [
-        .sentinel: {
-            $0.answer($0.reply(to: $1.dropFirst().map { String(decoding: $0, as: UTF8.self) }))
-        }
+        .sentinel: { $0.run($1.dropFirst().map { String(decoding: $0, as: UTF8.self) }) },
+        .role: { group, _ in group.answer(group.role) },
     ]
 
     private static let help = [
         "SENTINEL <subcommand> [<name>]. Subcommands are:", "GET-MASTER-ADDR-BY-NAME <name>",
         "MASTER <name>", "MASTERS", "REPLICAS <name>", "SENTINELS <name>", "CKQUORUM <name>",
-        "MYID", "HELP",
+        "FAILOVER <name>", "MYID", "HELP",
     ]
 
-    private func reply(to words: [String]) -> Reply {
-        let (view, number) = (view, SentinelMaster.current(desk))
-        guard let master = view.nodes.first(where: { $0.number == number }) else {
-            return .error("ERR this node is no longer a member")
-        }
-        let service = Service(
-            name: node.configuration.current.sentinelName, view: view, master: master,
-            quorum: desk.rules.replicasOfWrites(consistency))
-        let isKnown = words.last == service.name
-        let reply: Reply
-        switch (words[0].lowercased(), words.count) {
-        case ("help", 1): return .array(Self.help.map { .simple($0) })
-        case ("myid", 1): return .bulk(ClusterView.clientID(of: node.nodeID))
-        case ("masters", 1), ("primaries", 1): return .array([service.masterReply])
-        case ("get-master-addr-by-name", 2), ("get-primary-addr-by-name", 2):
-            guard isKnown, service.hasQuorum else { return .nullArray }
-            return .array([.bulk(master.host), .bulk("\(master.port)")])
-        case ("master", 2), ("primary", 2): reply = service.masterReply
-        case ("replicas", 2), ("slaves", 2): reply = service.replicasReply
-        case ("sentinels", 2): reply = service.sentinelsReply
-        case ("ckquorum", 2):
-            let text = "\(service.reachableCount) usable Sentinels"
-            reply = service.hasQuorum ? .simple("OK \(text)") : .error("NOQUORUM", .notDone, text)
+    private var name: String { node.configuration.current.sentinelName }
+
+    /// Some clients drop a listed replica unless it says `slave`. Where no client asks for
+    /// replicas, every node is a master.
+    private var role: Reply {
+        if session.isOnSentinelPort { return .array([.bulk("sentinel"), .array([.bulk(name)])]) }
+        let gossip = node.sentinel.gossip
+        guard gossip.isListed(nowNs: SystemClock.monotonicNs()),
+            !gossip.isNamedByPeer(desk.host.number), let master = service?.master, !master.isOwn
+        else { return .array([.bulk("master"), .integer(0), .array([])]) }
+        return .array([
+            .bulk("slave"), .bulk(master.host), .integer(Int64(master.port)), .bulk("connected"),
+            .integer(0),
+        ])
+    }
+
+    private var service: SentinelService? { SentinelService(view, desk, node) }
+
+    private func run(_ words: [String]) {
+        let subcommand = words[0].lowercased()
+        switch (subcommand, words.count) {
+        case ("help", 1): answer(.array(Self.help.map { .simple($0) }))
+        case ("myid", 1): answer(.bulk(ClusterView.clientID(of: node.nodeID)))
+        case _ where desk.configuration.isClusterMode:
+            answer(
+                .error(
+                    "ERR Sentinel needs 'cluster-mode no': with yes, KEYS, SCAN and DBSIZE would "
+                        + "cover only the slots of the master"))
+        case ("failover", 2) where words[1] == name: failOver()
+        case ("replicas", 2) where words[1] == name, ("slaves", 2) where words[1] == name:
+            let sequence = deferReply()
+            node.sentinel.prepareListing(desk, node) {
+                complete(sequence, service?.replicasReply ?? Self.noMember)
+            }
         default:
-            let shown = words[0].prefix(128)
-            return .error(
-                "ERR unknown subcommand or wrong number of arguments for '\(shown)'. "
-                    + "Try SENTINEL HELP.")
+            guard let service else { return answer(Self.noMember) }
+            query(subcommand, words, service)
         }
-        return isKnown ? reply : .error("ERR No such master with that name")
-    }
-}
-
-/// The cluster in Sentinel's terms.
-private struct Service {
-    let name: String
-    let view: ClusterView
-    let master: ClusterView.ShownMember
-    let quorum: Int
-
-    var reachableCount: Int { view.nodes.count(where: \.isReachable) }
-    /// A node that is cut off names no master, so that its clients ask another.
-    var hasQuorum: Bool { reachableCount >= quorum }
-
-    var masterReply: Reply {
-        let others = "\(view.nodes.count - 1)"
-        return describe(
-            master, as: "master", named: name, isUp: hasQuorum,
-            [
-                "role-reported": "master", "config-epoch": "\(view.epoch)", "num-slaves": others,
-                "num-other-sentinels": others, "quorum": "\(quorum)",
-            ])
     }
 
-    var replicasReply: Reply {
-        .array(
-            view.nodes.filter { $0.number != master.number }.map {
-                describe(
-                    $0, as: "slave", named: "\($0.host):\($0.port)", isUp: $0.isReachable,
-                    [
-                        "role-reported": "slave",
-                        "master-link-status": $0.isReachable ? "ok" : "err",
-                        "master-host": master.host, "master-port": "\(master.port)",
-                        "slave-priority": "100", "slave-repl-offset": "0",
-                    ])
-            })
+    private static let noMember = Reply.error("ERR this node is no longer a member")
+
+    private func query(_ subcommand: String, _ words: [String], _ service: SentinelService) {
+        let isKnown = words.last == service.name
+        switch (subcommand, words.count) {
+        case ("masters", 1), ("primaries", 1): answer(.array([service.masterReply]))
+        case ("get-master-addr-by-name", 2), ("get-primary-addr-by-name", 2):
+            // Predis takes a null for final. After a lost connection all clients ask another node.
+            if isKnown, service.isCutOff, session.isOnSentinelPort { return session.hangUp() }
+            guard isKnown, !service.isCutOff else { return answer(.nullArray) }
+            answer(.array([.bulk(service.master.host), .bulk("\(service.master.port)")]))
+        case ("master", 2) where isKnown, ("primary", 2) where isKnown: answer(service.masterReply)
+        case ("sentinels", 2) where isKnown:
+            answer(service.sentinelsReply(ofSentinelPorts: session.isOnSentinelPort))
+        case ("ckquorum", 2) where isKnown:
+            let text = "\(service.reachableCount) usable Sentinels"
+            answer(service.isCutOff ? .error("NOQUORUM", .notDone, text) : .simple("OK \(text)"))
+        case ("master", 2), ("primary", 2), ("sentinels", 2), ("ckquorum", 2), ("replicas", 2),
+            ("slaves", 2), ("failover", 2):
+            answer(.error("ERR No such master with that name"))
+        default:
+            answer(
+                .error(
+                    "ERR unknown subcommand or wrong number of arguments for "
+                        + "'\(words[0].prefix(128))'. Try SENTINEL HELP."))
+        }
     }
 
-    var sentinelsReply: Reply {
-        .array(
-            view.nodes.filter { !$0.isOwn }.map {
-                describe($0, as: "sentinel", named: $0.id, isUp: $0.isReachable, [:])
-            })
-    }
-
-    private func describe(
-        _ node: ClusterView.ShownMember, as role: String, named name: String, isUp: Bool,
-        _ more: KeyValuePairs<String, String>
-    ) -> Reply {
-        let common: KeyValuePairs = [
-            "name": name, "ip": node.host, "port": "\(node.port)", "runid": node.id,
-            "flags": isUp ? role : "s_down,\(role),disconnected",
-        ]
-        return .map([common, more].joined().flatMap { [.bulk($0.key), .bulk($0.value)] })
+    private func failOver() {
+        // Every client may run `SENTINEL`, but a failover closes the connections of others.
+        guard session.user.mayRun(.clientKill) else {
+            return answer(.error("NOPERM SENTINEL FAILOVER needs the permission for 'client|kill'"))
+        }
+        let sequence = deferReply()
+        node.sentinel.failOver(desk, node) { complete(sequence, $0) }
+        session.holdBack()
     }
 }

@@ -3,39 +3,59 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletSessions
-internal import MartletSettings
 
-/// The node that Sentinel clients are sent to, and the announcement when that changes.
+/// The node that Sentinel clients are sent to, as one loop sees it now.
 ///
 /// Every node takes writes, so nodes that disagree about it do no harm, and there is no election.
 struct SentinelMaster {
-    private var announced: ClusterView.ShownMember?
+    /// The data nodes of the home region, ascending.
+    private let members: [Member]
+    private let desk: ClientDesk
+    private let first: NodeNumber
 
-    /// The first reachable member of the home region that is neither leaving nor shutting down.
-    static func current(_ desk: ClientDesk) -> NodeNumber {
-        let host = desk.host
-        let home = host.topology.homeRegion(of: host.number).name
-        return host.topology.members.first { member in
-            !member.isLeaving && member.region == home && !member.isWitness
-                && (member.number == host.number ? !desk.isDraining : host.canReach(member.number))
-        }?.number ?? host.number
+    init(_ desk: ClientDesk, _ preference: SentinelReport.Preference) {
+        let topology = desk.host.topology
+        let home = topology.homeRegion(of: desk.host.number).name
+        members = topology.members.filter { $0.region == home && !$0.isWitness }
+        (self.desk, first) = (desk, preference.first)
     }
 
-    /// Publishes `+switch-master` to this node's subscribers. Called every second on one loop.
-    mutating func announceChange(_ desk: ClientDesk, _ node: NodeServices) {
-        let number = Self.current(desk)
-        guard number != announced?.number else { return }
-        let view = ClusterView(
-            node.addresses.current(desk.host.topology), own: desk.host.number, ownHost: "127.0.0.1",
-            isReachable: desk.host.canReach)
-        // Some clients follow any sentinel's message, and would move to a node that is cut off.
-        let quorum = desk.rules.replicasOfWrites(ConsistencyOverride())
-        guard view.nodes.count(where: \.isReachable) >= quorum else { return }
-        guard let new = view.nodes.first(where: { $0.number == number }),
-            let old = exchange(&announced, with: new)
-        else { return }
-        let name = node.configuration.current.sentinelName
-        desk.announce(
-            "\(name) \(old.host) \(old.port) \(new.host) \(new.port)", on: "+switch-master")
+    var current: NodeNumber { choose(among: candidates) ?? desk.host.number }
+
+    /// Where a failover moves the master; nil if no other member is fit.
+    var successor: NodeNumber? {
+        let (all, current) = (candidates, current)
+        return choose(among: all.filter { $0 > current } + all.filter { $0 < current })
+    }
+
+    /// The members that are not leaving, in order of preference.
+    private var candidates: [NodeNumber] {
+        let all = members.filter { !$0.isLeaving }.map(\.number)
+        return all.filter { $0 >= first } + all.filter { $0 < first }
+    }
+
+    /// The first candidate that is fit to be named.
+    private func choose(among candidates: [NodeNumber]) -> NodeNumber? {
+        candidates.first { $0 == desk.host.number ? !desk.isDraining : desk.host.canReach($0) }
+    }
+
+    /// Including this node.
+    var reachableCount: Int {
+        members.count { $0.number == desk.host.number || desk.host.canReach($0.number) }
+    }
+
+    var reachesMajority: Bool { 2 * reachableCount > members.count }
+
+    /// How many members a request with the default quorums needs.
+    var quorum: Int {
+        let usual = desk.rules.resolve(ConsistencyOverride())
+        let needed = max(usual.r, usual.w, usual.pr, usual.pw)
+        return min(needed, members.count, desk.host.topology.regionalReplicaCount)
+    }
+
+    /// A node that is cut off names no master, so that its clients ask another.
+    var isCutOff: Bool {
+        let count = reachableCount
+        return count < members.count && count < quorum
     }
 }

@@ -23,6 +23,8 @@ extension SessionEvent {
                 "a node connected to the client port instead of 'peer-listen'", ["address": client])
         case .closedIdle: log.info("closed an idle client", ["client": client])
         case .closedPlaintext: log.info("closing a plaintext client", ["client": client])
+        case .closedDuringCut:
+            log.info("closing a client: this node is cut off from its peers", ["client": client])
         case .closedUnread(let bytes):
             log.warn(
                 "closed a client that does not read its replies",

@@ -10,7 +10,7 @@ extension TCPStream: ClientStream {
 
 extension Shard {
     /// Starts a session on an accepted socket.
-    func accept(_ socket: AcceptedSocket, _ seat: ClientSeat) {
+    func accept(_ socket: AcceptedSocket, _ seat: ClientSeat, onSentinelPort: Bool) {
         let handler = SessionSocketHandler(seat)
         let tls = services.tls.acceptor(for: .client)
         // The client may have reset the connection since it was accepted.
@@ -21,7 +21,7 @@ extension Shard {
         if configuration.keepaliveSeconds > 0 {
             stream.setKeepAlive(idleSeconds: UInt32(configuration.keepaliveSeconds))
         }
-        handler.session = clients.accept(stream)
+        handler.session = clients.accept(stream, onSentinelPort: onSentinelPort)
     }
 }
 

@@ -23,7 +23,6 @@ struct ToolCommands: NodeCommandHandler {
             }
         },
         .moduleList: { group, _ in group.answer(.array([])) },
-        .role: { group, _ in group.answer(.array([.bulk("master"), .integer(0), .array([])])) },
         .shutdown: { $0.shutDown($1) },
     ]
 

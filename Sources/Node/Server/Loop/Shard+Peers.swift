@@ -65,6 +65,9 @@ extension Shard: PeerHost {
             if let request = NodeRequest(words: arguments) {
                 return request.serve(on: clients, services, done: done)
             }
+            if let report = SentinelReport(words: arguments) {
+                return done(services.sentinel.serve(report, from: node, clients, services))
+            }
             return clients.serve(arguments, from: node, done: done)
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,

@@ -665,14 +665,10 @@ final class Shard {
         }
     }
 
-    private var sentinelMaster = SentinelMaster()
-
     private func secondPassed() {
         clients.secondPassed()
-        if index == 0 {
-            services.access.audit.tick()
-            sentinelMaster.announceChange(clients, services)
-        }
+        if index == 0 { services.access.audit.tick() }
+        services.sentinel.secondPassed(clients, services, isFirstLoop: index == 0)
         peers.secondPassed()
         hotKeys.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)

@@ -300,10 +300,12 @@ public final class Node {
             // What a client is answered goes by the members' time.
             services.clock.awaitSettled()
             let services = services
-            for socket in sockets.clients {
+            let ports =
+                sockets.clients.map { ($0, false) } + (sockets.sentinel.map { [($0, true)] } ?? [])
+            for (socket, isSentinel) in ports {
                 let listener = try accept(socket) { accepted in
                     guard let seat = services.seat(for: accepted) else { return nil }
-                    return { $0.accept(accepted, seat) }
+                    return { $0.accept(accepted, seat, onSentinelPort: isSentinel) }
                 }
                 clientListeners.append(listener)
             }

@@ -42,6 +42,7 @@ final class NodeServices: Sendable {
     /// Of the last `SAVE`, or of the start.
     let lastSaveSeconds: Atomic<UInt64>
     let keyEvents: KeyEventSetting
+    let sentinel: Sentinel
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
     let addresses: PeerAddresses
@@ -91,6 +92,7 @@ final class NodeServices: Sendable {
             of: access.sessionState, storage: storage, writer: scriptWriter, log: log)
         scripts.load()
         keyEvents = KeyEventSetting(configuration, storage: storage, log: log)
+        sentinel = Sentinel(configuration.current)
         lastSaveSeconds = Atomic(startedAt.wallMs / 1000)
         partitioning = topology.partitioning
         nodeID = past.nodeID

@@ -10,6 +10,7 @@ struct NodeSockets {
     let clients: [ListeningSocket]
     let peers: ListeningSocket
     let admin: ListeningSocket
+    let sentinel: ListeningSocket?
     /// What the node announces to clients, peers and admins.
     let advertised: MemberAddresses
     /// The first TCP address of `clients`.
@@ -32,6 +33,9 @@ struct NodeSockets {
         }
         peers = try bind(.network(configuration.peerListen), "peer-listen")
         admin = try bind(.network(configuration.adminListen), "admin-listen")
+        sentinel = try configuration.sentinelListen.map { wanted throws(StartFailure) in
+            try bind(.network(wanted), "sentinel-listen")
+        }
         // There are many ways to write it, names included: what was bound tells.
         if peers.address.isWildcard, configuration.peerAdvertise == nil {
             throw StartFailure(configuration.undialledPeers.description)

@@ -70,13 +70,17 @@ struct InfoReport {
     }
 
     func text(_ sections: [Section]) -> String {
+        Self.text(sections.map { ($0.title, lines($0)) })
+    }
+
+    static func text(_ sections: [(title: String, lines: [Line])]) -> String {
         sections.map { section in
-            let lines = lines(section).map { "\($0.name):\($0.value.printable)\r\n" }
+            let lines = section.lines.map { "\($0.name):\($0.value.printable)\r\n" }
             return "# \(section.title)\r\n" + lines.joined()
         }.joined(separator: "\r\n")
     }
 
-    private func lines(_ section: Section) -> [Line] {
+    func lines(_ section: Section) -> [Line] {
         switch section {
         case .server: server
         case .clients: clients

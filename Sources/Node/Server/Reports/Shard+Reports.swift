@@ -12,6 +12,11 @@ extension Shard {
             let sections = InfoReport.Section.wanted(arguments.dropFirst())
             guard sections.contains(.keyspace) else { return report(sections, KeyCount.none, done) }
             clients.keyReader.count { [weak self] in self?.report(sections, $0, done) }
+        case .sentinelInfo(let arguments):
+            gatherFigures { shard, parts in
+                let text = InfoReport(shard, parts, .none).sentinelText(arguments.dropFirst())
+                done(.verbatim(Array(text.utf8)))
+            }
         case .latencies(let arguments):
             gatherFigures { shard, parts in done(shard.latencyReport(parts, of: arguments)) }
         case .memory: gatherFigures { shard, parts in done(shard.memoryReport(parts)) }

@@ -147,8 +147,16 @@ final class Server {
 
     @discardableResult
     func call(_ words: [[UInt8]]) throws -> Reply {
-        let connection = try self.connection ?? authenticated()
-        self.connection = nil
+        if let kept = connection.take() {
+            do {
+                let reply = try kept.call(words)
+                connection = kept
+                return reply
+            } catch Socket.Problem.closed where log.contains("cut off from its peers") {
+                // The node had closed it, and has not run the command.
+            }
+        }
+        let connection = try authenticated()
         let reply = try connection.call(words)
         self.connection = connection
         return reply
