@@ -130,12 +130,15 @@ extension ClusterScenarios.LinearizableScenarios {
         }
         #expect(try connection.call("SET", "other", "1").isError)
         try cluster[1].start()
-        try wait(for: "a leader") { try connection.call("SCARD", "set") == .integer(200) }
-        #expect(try connection.call("EXISTS", "other") == .integer(0))
+        // The node may have closed the first connection while it was cut off.
+        let again = try cluster[0].connect()
+        #expect(try again.call("SELECT", "3") == .ok)
+        try wait(for: "a leader") { try again.call("SCARD", "set") == .integer(200) }
+        #expect(try again.call("EXISTS", "other") == .integer(0))
         let block = [["MULTI"], ["SET", "k", "a"], ["DGET", "k"], ["EXEC"]]
-        #expect(try connection.pipeline(block).last?.isError("EXECABORT") == true)
+        #expect(try again.pipeline(block).last?.isError("EXECABORT") == true)
         let swaps = [["SET", "k", "a"]] + ["b", "c"].map { ["SET", "k", $0, "IFEQ", "a"] }
-        #expect(try connection.pipeline(swaps + [["GET", "k"]]) == [.ok, .ok, .null, .bulk("b")])
+        #expect(try again.pipeline(swaps + [["GET", "k"]]) == [.ok, .ok, .null, .bulk("b")])
     }
 
     @Test func `holders of a lock never overlap, and their tokens grow, while nodes are killed`()

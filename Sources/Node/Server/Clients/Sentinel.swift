@@ -83,7 +83,7 @@ final class Sentinel: Sendable {
             }
             let master = master(desk)
             guard !master.isCutOff, let successor = master.successor else {
-                return done(.error("NOGOODSLAVE No suitable replica to promote"))
+                return done(.error("NOGOODSLAVE", .notDone, "No suitable replica to promote"))
             }
             state.withLock {
                 let epoch = $0.gossip.own.preference.epoch + 1
