@@ -22,10 +22,12 @@ struct SentinelMaster {
 
     var current: NodeNumber { choose(among: candidates) ?? desk.host.number }
 
-    /// Where a failover moves the master; nil if no other member is fit.
+    /// Where a failover moves the master; nil if no other member is as fit.
     var successor: NodeNumber? {
         let (all, current) = (candidates, current)
-        return choose(among: all.filter { $0 > current } + all.filter { $0 < current })
+        // The current one comes last, and so stays only if it is fitter than all others.
+        let next = choose(among: all.filter { $0 > current } + all.filter { $0 <= current })
+        return next == current ? nil : next
     }
 
     /// The members that are not leaving, in order of preference.
