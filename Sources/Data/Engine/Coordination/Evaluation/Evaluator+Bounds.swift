@@ -35,7 +35,7 @@ extension Evaluator {
                 || exceeds(entry.bound.sizeMax, mutation, of: request, object, nowMs: nowMs)
             if isRefused { return .reply(TransactionStep.boundExceeded) }
         }
-        if context.bounds.all[bound].bound.evicts, request.operation.countsAsAccess {
+        if context.bounds.all[bound].bound.evicts, request.countsAsUse {
             context.bounds.all[bound].uses.note(request.key.position)
         }
         return evaluation
