@@ -42,22 +42,27 @@ struct martlet_http_t {
 
 static size_t received(char *bytes, size_t one, size_t size, void *context) {
   martlet_http_t *http = context;
-  return http->receive(http->context, bytes, size) ? size : 0;
+  return http->receive(http->context, false, bytes, size) ? size : 0;
+}
+
+static size_t received_header(char *line, size_t one, size_t size, void *context) {
+  martlet_http_t *http = context;
+  return http->receive(http->context, true, line, size) ? size : 0;
 }
 
 static int progressed(void *context, curl_off_t to_get, curl_off_t got, curl_off_t to_send,
                       curl_off_t sent) {
   martlet_http_t *http = context;
-  return http->receive && !http->receive(http->context, "", 0);
+  return http->receive && !http->receive(http->context, false, "", 0);
 }
 
-martlet_http_t *martlet_http_open(const char *signature, const char *ca_file) {
+martlet_http_t *martlet_http_open(const char *ca_file) {
   static pthread_once_t once = PTHREAD_ONCE_INIT;
   pthread_once(&once, load);
   martlet_http_t *http = is_loaded ? calloc(1, sizeof *http) : NULL;
   if (!http) return NULL;
   http->curl = loaded.curl_easy_init();
-  if (!http->curl || SET(AWS_SIGV4, signature) != CURLE_OK) {
+  if (!http->curl) {
     martlet_http_close(http);
     return NULL;
   }
@@ -72,6 +77,8 @@ martlet_http_t *martlet_http_open(const char *signature, const char *ca_file) {
   SET(ERRORBUFFER, http->error);
   SET(WRITEFUNCTION, received);
   SET(WRITEDATA, http);
+  SET(HEADERFUNCTION, received_header);
+  SET(HEADERDATA, http);
   SET(XFERINFOFUNCTION, progressed);
   SET(XFERINFODATA, http);
   SET(NOPROGRESS, 0L);
@@ -89,9 +96,8 @@ void martlet_http_add_header(martlet_http_t *http, const char *line) {
   if (longer) http->headers = longer;
 }
 
-long martlet_http_send(martlet_http_t *http, const char *method, const char *url, const char *user,
-                       const char *secret, const void *body, size_t size, void *context,
-                       martlet_http_receiver_t receive) {
+long martlet_http_send(martlet_http_t *http, const char *method, const char *url, const void *body,
+                       size_t size, void *context, martlet_http_receiver_t receive) {
   const bool has_body = strcmp(method, "PUT") == 0;
   http->context = context;
   http->receive = receive;
@@ -100,8 +106,6 @@ long martlet_http_send(martlet_http_t *http, const char *method, const char *url
   if (!has_body) SET(HTTPGET, 1L);
   SET(CUSTOMREQUEST, method);
   SET(URL, url);
-  SET(USERNAME, user);
-  SET(PASSWORD, secret);
   SET(HTTPHEADER, http->headers);
   const CURLcode code = loaded.curl_easy_perform(http->curl);
   SET(HTTPHEADER, NULL);

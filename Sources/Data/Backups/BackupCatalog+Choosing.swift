@@ -10,21 +10,38 @@ public struct BackupRefusal: Error, Equatable, Sendable {
 /// The parts that a restore reads.
 public struct BackupChoice: Equatable, Sendable {
     public let name: String
+    public let cluster: String
     /// Intact as far as the catalog knows; never empty.
     public let parts: [BackupPart]
     /// What is missing from the set, if the restore proceeds without it.
     public let defect: String?
+    /// A clause for an error message that names the same cluster's newest other intact backup.
+    public let alternative: String
+
+    init(_ set: BackupSet, parts: [BackupPart], defect: String?, alternative: String) {
+        (name, cluster) = (set.name ?? "", set.note?.cluster ?? "")
+        (self.parts, self.defect, self.alternative) = (parts, defect, alternative)
+    }
 }
 
 /// Restore and check take the newest backup or the named one. Neither ever falls back to an older
-/// one: that loses writes, so the operator has to ask for it by name.
+/// one: that loses writes, so the operator has to ask for it by name. Nor do they choose between
+/// clusters.
 extension BackupCatalog {
     /// The backup of all members, to restore as a new cluster or to check.
     ///
+    /// - Parameter cluster: the beginning of its ID. Needed if several have backups that match.
     /// - Parameter isLenient: whether to accept a set that lacks some members.
     public func chooseForCluster(
-        named name: String?, isLenient: Bool = false
+        named name: String?, of cluster: String? = nil, isLenient: Bool = false
     ) throws(BackupRefusal) -> BackupChoice {
+        try ofOneCluster(cluster, where: selector(name)).chooseSet(
+            named: name, isLenient: isLenient)
+    }
+
+    private func chooseSet(named name: String?, isLenient: Bool) throws(BackupRefusal)
+        -> BackupChoice
+    {
         guard let set = sets.last(where: selector(name)) else {
             throw Self.absence(of: name)
         }
@@ -33,7 +50,8 @@ extension BackupCatalog {
             throw BackupRefusal(
                 reason: defect + alternative(to: set.name), isPartlyRestorable: !parts.isEmpty)
         }
-        return BackupChoice(name: set.name ?? "", parts: parts, defect: set.defect)
+        return BackupChoice(
+            set, parts: parts, defect: set.defect, alternative: alternative(to: set.name))
     }
 
     /// The backup in one member's folder.
@@ -43,12 +61,24 @@ extension BackupCatalog {
     /// in the catalog, unless it is named or `isLenient` is set. Folders that are not in the
     /// catalog may be on other machines.
     public func chooseForMember(
-        in folder: String, named name: String?, isLenient: Bool = false
+        in folder: String, named name: String?, of cluster: String? = nil, isLenient: Bool = false
     ) throws(BackupRefusal) -> BackupChoice {
+        let owner = self.cluster(ofFolder: folder)
+        if let cluster, let owner, !owner.hasPrefix(cluster) {
+            throw BackupRefusal(
+                reason: "\(folder) belongs to cluster \(owner), not to '\(cluster)'",
+                isPartlyRestorable: false)
+        }
+        return try restricted(to: owner).choosePart(in: folder, named: name, isLenient: isLenient)
+    }
+
+    private func choosePart(in folder: String, named name: String?, isLenient: Bool)
+        throws(BackupRefusal) -> BackupChoice
+    {
         let own = sets.flatMap(\.found).filter { $0.folder == folder }
         guard let node = own.compactMap(\.note).last?.node ?? BackupPart.node(ofFolder: folder)
         else { throw Self.absence(of: name) }
-        let cluster = own.compactMap(\.note).last?.cluster
+        let cluster = self.cluster(ofFolder: folder)
         // Its own newest backup is of another instant than the one that the others would take.
         if let set = sets.last(where: selector(name)), set.note?.cut != nil,
             set.note?.cluster == cluster, !set.members.contains(node)
@@ -83,13 +113,14 @@ extension BackupCatalog {
             throw BackupRefusal(
                 reason: defect + alternative(to: set.name), isPartlyRestorable: true)
         }
-        return BackupChoice(name: set.name ?? "", parts: [part], defect: defect)
+        return BackupChoice(
+            set, parts: [part], defect: defect, alternative: alternative(to: set.name, in: folder))
     }
 
     /// A clause for an error message that names the newest other backup without known damage.
     ///
     /// - Parameter folder: if given, only the part in this folder has to be intact.
-    public func alternative(to name: String?, in folder: String? = nil) -> String {
+    private func alternative(to name: String?, in folder: String? = nil) -> String {
         let other = sets.last { set in
             guard set.name != name, !set.isPending else { return false }
             guard let folder else { return set.defect == nil }
@@ -126,8 +157,11 @@ extension BackupCatalog {
     /// Incomplete backups do not count, and stay until they are older than all that are kept.
     /// Backups of other clusters and copies of folders are left alone.
     ///
+    /// - Parameter spared: the names of backups that are being read.
     /// - Precondition: `count` is at least 1.
-    public func obsoleteParts(keeping count: Int, of cluster: String) -> [BackupPart] {
+    public func obsoleteParts(keeping count: Int, of cluster: String, sparing spared: [String] = [])
+        -> [BackupPart]
+    {
         invariant(count > 0, "at least one backup is kept")
         let complete = sets.indices.filter {
             sets[$0].note?.cluster == cluster && sets[$0].defect == nil
@@ -135,7 +169,8 @@ extension BackupCatalog {
         guard complete.count >= count else { return [] }
         let folders = Set(
             sets.filter { $0.note?.cluster == cluster }.flatMap(\.found).map(\.folder))
-        return sets[..<complete[complete.count - count]].flatMap(\.found).filter { part in
+        let older = sets[..<complete[complete.count - count]]
+        return older.filter { !spared.contains($0.name ?? "") }.flatMap(\.found).filter { part in
             let isOfCluster =
                 part.note.map { $0.cluster == cluster } ?? folders.contains(part.folder)
             return isOfCluster && BackupPart.node(ofFolder: part.folder) != nil

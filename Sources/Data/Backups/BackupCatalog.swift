@@ -3,6 +3,8 @@
 /// Damaged and incomplete backups keep their place in the order, so that an older one is never
 /// mistaken for the newest.
 public struct BackupCatalog: Equatable, Sendable {
+    private static let readingsMax = 5
+
     /// Oldest first.
     public private(set) var sets: [BackupSet]
 
@@ -18,6 +20,24 @@ public struct BackupCatalog: Equatable, Sendable {
         }
         sets = Self.ordered(named)
         for part in parts where part.note == nil { place(unnamed: part) }
+    }
+
+    init(ordered sets: [BackupSet]) { self.sets = sets }
+
+    /// Reads the parts again while they show defects that change. Folders are listed one after
+    /// another, so a backup that is committed or pruned meanwhile seems to lack parts.
+    public static func settled<Failure: Error>(
+        _ read: () throws(Failure) -> (catalog: BackupCatalog, mayChange: Bool)
+    ) throws(Failure) -> BackupCatalog {
+        var (readings, earlier) = (1, [String]())
+        while true {
+            let (catalog, mayChange) = try read()
+            let defects = catalog.sets.filter { !$0.isPending }.compactMap(\.defect)
+            if !mayChange || defects.allSatisfy(earlier.contains) || readings == readingsMax {
+                return catalog
+            }
+            (readings, earlier) = (readings + 1, defects)
+        }
     }
 
     /// Clocks may be wrong and times are whole seconds, so the numbers within a folder decide.

@@ -7,6 +7,11 @@ extension BackupRun {
         public let reports: [JSON]
         /// How long writes were paused; nil if the parts are not of one instant.
         public let pauseMs: Int?
+        /// How many chunks were stored again because the store had archived them.
+        public var renewedChunkCount: Int {
+            reports.reduce(0) { $0 + ($1["archived_chunks"]?.integer ?? 0) }
+        }
+        public internal(set) var pruned: Pruned?
         /// Of members that could not store their marker. The others' markers make the backup exist.
         var commitFailure: Failure?
     }
@@ -18,7 +23,7 @@ extension BackupRun {
     public mutating func make(named name: String?, keeping count: Int?, isAtOneInstant: Bool)
         throws(Failure) -> Made
     {
-        let made: Made
+        var made: Made
         do {
             made = try isAtOneInstant ? makeAtOneInstant(name) : makeIndependently(name)
         } catch {
@@ -30,7 +35,7 @@ extension BackupRun {
                     + failure.reason)
         }
         do {
-            if let count { try prune(keeping: count) }
+            if let count { made.pruned = try prune(keeping: count) }
         } catch {
             throw Failure("backup \(made.name) is complete, but pruning failed: \(error.reason)")
         }

@@ -5,7 +5,8 @@ public protocol BackupTransport {
     /// A name that follows the clock.
     var newName: String { get }
 
-    /// Makes a request to a member's `/v1/backup`, and returns its report.
+    /// Makes a request to a member's `/v1/backup`, and returns its report. For `GET` and `DELETE`
+    /// the order may name an `operation`, which earlier releases ignore.
     func ask(_ node: Int, _ method: String, _ order: JSON?) throws(BackupRun.Failure) -> JSON
     /// Waits, with these latest reports.
     func pause(ms: Int, _ reports: [JSON])
@@ -19,8 +20,24 @@ public struct BackupRun {
         public init(_ reason: String) { self.reason = reason }
     }
 
+    /// The result of pruning.
+    public struct Pruned: Equatable, Sendable {
+        /// For those who expect pruning to free space.
+        public static let versioningNotice =
+            "the bucket has versioning, so removed backups still take space until a lifecycle "
+            + "rule expires their noncurrent versions"
+
+        public let partCount: Int
+        /// Whether the store keeps what was removed as earlier versions.
+        public let isVersioned: Bool
+        /// Obsolete parts that stay because a restore or a check is reading them.
+        public let sparedCount: Int
+        /// The IDs of other clusters, whose backups stay.
+        public let otherClusters: [String]
+    }
+
     private static let pollMsMax = 200
-    /// For an order that finds its member busy with somebody else's listing.
+    /// For an order that finds its member busy, as an earlier release is with anybody's listing.
     private static let ordersMax = 25
 
     let directory: String
@@ -47,7 +64,12 @@ public struct BackupRun {
         let orders = nodes.map { node -> (Int, JSON) in
             (node, BackupLocation.isBucket(directory) && node != nodes[0] ? ["own": true] : [:])
         }
-        return BackupSurvey(carryOut(orders, stopsAtFailure: false), cluster: cluster)
+        var survey = BackupSurvey([], cluster: cluster)
+        _ = BackupCatalog.settled {
+            survey = BackupSurvey(carryOut(orders, stopsAtFailure: false), cluster: cluster)
+            return (survey.catalog, survey.mayChange)
+        }
+        return survey
     }
 
     public func survey() throws(Failure) -> BackupSurvey {
@@ -60,11 +82,17 @@ public struct BackupRun {
     }
 
     /// Verifies the backup that a restore would take, in the folders of all its members.
-    public func check(named name: String?) throws(Failure) -> (name: String, reports: [JSON]) {
+    ///
+    /// - Parameter wanted: a cluster. Without it or a name, this one if it has backups there.
+    public func check(named name: String?, of wanted: String? = nil) throws(Failure) -> (
+        choice: BackupChoice, reports: [JSON]
+    ) {
         let survey = try survey()
+        let hasOwn = survey.catalog.sets.contains { $0.note?.cluster == cluster && !$0.isPending }
         let choice: BackupChoice
         do throws(BackupRefusal) {
-            choice = try survey.catalog.chooseForCluster(named: name)
+            choice = try survey.catalog.chooseForCluster(
+                named: name, of: wanted ?? (hasOwn && name == nil ? cluster : nil))
         } catch {
             throw Failure("\(directory): \(error.reason)")
         }
@@ -77,17 +105,27 @@ public struct BackupRun {
                 "the file checksums of backup '\(choice.name)' match, but the release of node "
                     + "\(node) cannot check that it restores: upgrade that node")
         }
-        return (choice.name, reports)
+        return (choice, reports)
     }
 
-    /// Returns how many parts it has removed.
-    @discardableResult
-    public func prune(keeping count: Int) throws(Failure) -> Int {
+    public func prune(keeping count: Int) throws(Failure) -> Pruned {
         let survey = look()
         try Self.require(survey.reports)
-        let parts = survey.catalog.obsoleteParts(keeping: count, of: cluster)
-        try Self.require(carryOut("drop", of: parts, survey))
-        return parts.count
+        let (catalog, inUse) = (survey.catalog, survey.namesInUse)
+        let parts =
+            inUse.contains("")
+            ? [] : catalog.obsoleteParts(keeping: count, of: cluster, sparing: inUse)
+        let reports = carryOut("drop", of: parts, survey)
+        try Self.require(reports)
+        return Pruned(
+            partCount: parts.count, isVersioned: reports.contains { $0["versioned"] == true },
+            sparedCount: catalog.obsoleteParts(keeping: count, of: cluster).count - parts.count,
+            otherClusters: catalog.clusters.filter { $0 != cluster })
+    }
+
+    /// Has the first node carry out a restore, and returns its report, also after a failure.
+    public func restore(_ order: JSON) -> JSON? {
+        carryOut(nodes.prefix(1).map { ($0, order) }, stopsAtFailure: false).first
     }
 
     // MARK: Giving orders
@@ -95,8 +133,7 @@ public struct BackupRun {
     public func stop() -> [JSON] { nodes.map { ask($0, "DELETE", [:]) } }
 
     /// Has all nodes carry out the order, and returns their reports.
-    @discardableResult
-    public func perform(_ order: JSON) throws(Failure) -> [JSON] {
+    func perform(_ order: JSON) throws(Failure) -> [JSON] {
         let reports = carryOut(nodes.map { ($0, order) }, stopsAtFailure: true)
         try Self.require(reports)
         return reports
@@ -139,7 +176,10 @@ public struct BackupRun {
             guard !running.isEmpty else { return reports }
             if mayStop, reports.contains(where: { $0["state"] == "failed" }) {
                 mayStop = false
-                for index in running { _ = ask(orders[index].node, "DELETE", [:]) }
+                for index in running {
+                    _ = ask(
+                        orders[index].node, "DELETE", Self.selector(reports[index]["operation"]))
+                }
             }
             transport.pause(ms: ms, reports)
             ms = min(2 * ms, Self.pollMsMax)
@@ -157,10 +197,14 @@ public struct BackupRun {
     }
 
     private func poll(_ node: Int, _ operation: JSON?) -> JSON {
-        let report = ask(node, "GET", nil)
+        let report = ask(node, "GET", operation.map(Self.selector))
         guard report["operation"] != nil, report["operation"] != operation else { return report }
         if let previous = report["previous"], previous["operation"] == operation { return previous }
         return Self.failure(of: node, "it has restarted, or has begun another backup operation")
+    }
+
+    private static func selector(_ operation: JSON?) -> JSON {
+        operation.map { ["operation": $0] } ?? [:]
     }
 
     /// A node that does not respond, or refuses, has failed.

@@ -71,6 +71,15 @@ public struct BackupSurvey {
         }
     }
 
+    /// Whether a member was making or removing a backup meanwhile.
+    var mayChange: Bool { reports.contains { $0["concurrent_changes"] != nil } }
+
+    /// The names of the backups that members are restoring or checking. An empty one stands for
+    /// a backup that is still being chosen.
+    var namesInUse: [String] {
+        reports.flatMap { $0["in_use"]?.elements ?? [] }.compactMap(\.string)
+    }
+
     /// The failed reports of members whose folders nobody else can see: what they hold is unknown.
     var blindSpots: [JSON] {
         reports.filter { report in

@@ -26,6 +26,8 @@ public struct RestorePlan: Sendable {
     public struct Source: Sendable {
         public let path: String
         public let name: String?
+        /// The beginning of the ID of the cluster whose backup is wanted.
+        public var cluster: String?
 
         /// - Parameter isFolder: whether a folder has the whole text as its path.
         public init(_ text: String, isFolder: Bool) {
@@ -42,7 +44,6 @@ public struct RestorePlan: Sendable {
     /// The first missing or corrupt part that the restore has continued without.
     public private(set) var firstLoss: String?
     private let isLenient: Bool
-    private let alternative: String
 
     /// - Parameter isLenient: whether to continue without what is missing or corrupt.
     /// - Parameter joins: whether `join` is set.
@@ -58,11 +59,10 @@ public struct RestorePlan: Sendable {
             switch scope {
             case .member(let folder):
                 choice = try catalog.chooseForMember(
-                    in: folder, named: source.name, isLenient: isLenient)
-                alternative = catalog.alternative(to: choice.name, in: folder)
+                    in: folder, named: source.name, of: source.cluster, isLenient: isLenient)
             case .cluster:
-                choice = try catalog.chooseForCluster(named: source.name, isLenient: isLenient)
-                alternative = catalog.alternative(to: choice.name)
+                choice = try catalog.chooseForCluster(
+                    named: source.name, of: source.cluster, isLenient: isLenient)
             }
         } catch {
             throw Failure(
@@ -98,8 +98,8 @@ public struct RestorePlan: Sendable {
     public func failure(_ reason: String, isCorruption: Bool) -> Failure {
         guard isCorruption else { return Failure(reason: "'restore': \(reason)") }
         return Failure(
-            reason: "'restore': backup '\(choice.name)' cannot be restored: \(reason)\(alternative)"
-                + (isLenient ? "" : Self.leniency))
+            reason: "'restore': backup '\(choice.name)' cannot be restored: \(reason)"
+                + choice.alternative + (isLenient ? "" : Self.leniency))
     }
 
     /// The log message for a finished restore.

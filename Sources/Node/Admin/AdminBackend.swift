@@ -60,12 +60,12 @@ public protocol AdminBackend: Sendable {
     func regions() throws(AdminError) -> RegionReport
     /// Returns once the change is made, and what it moves is planned.
     func changeRegions(_ change: RegionChange) throws(AdminError) -> TransferReport
-    /// What the node does with its backups.
-    func backup() throws(AdminError) -> BackupReport
+    /// What the node does with its backups: that operation, or else its current or last one.
+    func backup(operation: Int?) throws(AdminError) -> BackupReport
     /// Begins with it, and returns at once.
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport
-    /// Ends what is under way.
-    func stopBackup() throws(AdminError) -> BackupReport
+    /// Ends that operation, or all that are running.
+    func stopBackup(operation: Int?) throws(AdminError) -> BackupReport
     func upgrade() throws(AdminError) -> UpgradeReport
     /// Raises the feature level to the highest that this node supports, and waits for the commit.
     func finalizeUpgrade() throws(AdminError) -> UpgradeReport

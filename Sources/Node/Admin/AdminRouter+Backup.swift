@@ -5,9 +5,14 @@ extension AdminRouter {
     func answerBackup(
         _ request: HTTPRequest, _ method: String
     ) throws(AdminError) -> HTTPResponse {
+        let text = request.parameter("operation")
+        let operation = text.flatMap { Int(String(decoding: $0, as: UTF8.self)) }
+        guard text == nil || operation != nil else {
+            throw .refused("'operation' must be a number")
+        }
         switch method {
-        case "GET": return .json(try backend.backup().json)
-        case "DELETE": return .json(try backend.stopBackup().json)
+        case "GET": return .json(try backend.backup(operation: operation).json)
+        case "DELETE": return .json(try backend.stopBackup(operation: operation).json)
         default:
             let order = try BackupOrder(request.body)
             let report = try backend.beginBackup(order)

@@ -20,7 +20,7 @@ internal import MartletEssentials
 ///     {"step": "cut", "members", "region"}            has these members pin their files
 ///     {"step": "upload", "name", "cut", "members"}    stores the pinned files
 ///     {"step": "commit", "cut"}                       makes the backup exist
-///     {"step": "restore", "name", "prefix", "database", "replace"}    all four are optional
+///     {"step": "restore", "name", "cluster", "prefix", "database", "replace"}    all optional
 public struct BackupOrder: Sendable, Equatable {
     public enum Task: Sendable, Equatable {
         case make(name: String)
@@ -38,12 +38,33 @@ public struct BackupOrder: Sendable, Equatable {
         case upload(name: String, cut: Int, members: [Int])
         case commit(cut: Int)
         case restore(Selection)
+
+        public var lane: Lane {
+            switch self {
+            case .make, .drop, .dropNumber, .keep, .prepare, .cut, .upload, .commit: .change
+            case .restore: .restore
+            case .check, .checkNumber: .check
+            case .list, .listOwn: .list
+            }
+        }
+    }
+
+    /// Tasks in different lanes run at the same time.
+    public enum Lane: Int, CaseIterable, Sendable {
+        /// One at a time, so that a member never collects garbage beside its own upload.
+        case change
+        case restore
+        case check
+        /// These wait for each other.
+        case list
     }
 
     /// The keys to restore into the running cluster.
     public struct Selection: Sendable, Equatable {
         /// Or a time.
         public let name: String?
+        /// The beginning of its ID.
+        public let cluster: String?
         public let prefix: [UInt8]
         public let database: Int?
         public let replaces: Bool
@@ -112,13 +133,17 @@ public struct BackupOrder: Sendable, Equatable {
         case ("restore", _, _):
             // A field that is ignored would select more keys than were meant.
             guard let prefix = (json["prefix"] ?? "").string, (json["name"] ?? "").string != nil,
+                (json["cluster"] ?? "").string != nil,
                 0..<16 ~= (json["database"] ?? 0).integer ?? -1
             else {
-                throw .refused("\"name\" and \"prefix\" must be strings, and \"database\" 0 to 15")
+                throw .refused(
+                    "\"name\", \"cluster\" and \"prefix\" must be strings, and \"database\" 0 to 15"
+                )
             }
             return .restore(
                 Selection(
-                    name: name, prefix: Array(prefix.utf8), database: json["database"]?.integer,
+                    name: name, cluster: json["cluster"]?.string, prefix: Array(prefix.utf8),
+                    database: json["database"]?.integer,
                     replaces: json["replace"] == true))
         default: throw .refused("the \"step\" is unknown, or lacks one of its fields")
         }

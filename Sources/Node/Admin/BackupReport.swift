@@ -57,8 +57,12 @@ public struct BackupReport: Sendable, Equatable {
     public var parts: [BackupPart]?
 
     /// Each where it applies: `operation` (identifies the order), `done_bytes`, `total_bytes`,
-    /// `cut`, `pause_ms`, and of a restore `percent`, `keys_restored` and `keys_skipped`.
+    /// `cut`, `pause_ms`, `archived_chunks`, of a listing `concurrent_changes`, and of a restore
+    /// `percent`, `keys_restored`, `keys_skipped` and `keys_left_out`.
     public var figures: [String: Int] = [:]
+    /// Each where it applies: of a restore `cluster` and `left_out`, of a listing `in_use`, and of a
+    /// removal `versioned`.
+    public var details: [String: JSON] = [:]
     /// The report of the order before, whose sender may not have seen its end yet.
     public var previous: JSON?
 
@@ -74,11 +78,10 @@ public struct BackupReport: Sendable, Equatable {
     public var json: JSON {
         let listing = parts.map { [JSON.Member("parts", .array($0.map(\.json)))] } ?? []
         let failure = cause.map { [JSON.Member("cause", .string($0.rawValue))] } ?? []
-        let numbers = figures.sorted { $0.key < $1.key }.map {
-            JSON.Member($0.key, .integer($0.value))
-        }
+        let optional = details.merging(figures.mapValues(JSON.integer)) { $1 }
+            .sorted { $0.key < $1.key }.map { JSON.Member($0.key, $0.value) }
         let earlier = previous.map { [JSON.Member("previous", $0)] } ?? []
-        return .object(progress.members + failure + listing + numbers + earlier)
+        return .object(progress.members + failure + listing + optional + earlier)
     }
 
     private var progress: JSON {

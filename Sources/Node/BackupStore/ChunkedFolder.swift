@@ -15,6 +15,9 @@ public struct ChunkedFolder {
     /// Is told of each chunk: its size, and whether it was transferred.
     public typealias Progress = (_ bytes: Int, _ isCopied: Bool) throws(StorageError) -> Void
 
+    private static let archived =
+        "is archived, and cannot be read until it is restored in the object store"
+
     public let name: String
     let store: any ObjectStore
 
@@ -35,59 +38,64 @@ public struct ChunkedFolder {
         Set(try numbers(in: "manifests") + numbers(in: "complete")).sorted()
     }
 
-    /// Nil if it is missing or corrupt.
+    /// Nil if it is missing, corrupt or archived.
     private func read(_ kind: String, _ number: Int) throws(StorageError) -> BackupManifest? {
-        let lines =
-            try store.get("\(name)/\(kind)/\(number)")?.split(separator: 0x0A, maxSplits: 1).map(
-                Array.init) ?? []
+        Self.manifest(in: try store.get("\(name)/\(kind)/\(number)"))
+    }
+
+    private static func manifest(in contents: ObjectContents) -> BackupManifest? {
+        let lines = contents.bytes?.split(separator: 0x0A, maxSplits: 1).map(Array.init) ?? []
         guard lines.count == 2, lines[0].elementsEqual(digest(of: lines[1]).utf8) else {
             return nil
         }
         return (try? JSON(parsing: lines[1])).flatMap(BackupManifest.init(json:))
     }
 
+    private static func damage(ofManifest number: Int, _ contents: ObjectContents) -> String {
+        "manifests/\(number) " + (contents == .archived ? archived : "is missing or corrupt")
+    }
+
     public func manifest(_ number: Int) throws(StorageError) -> BackupManifest {
-        if let manifest = try read("manifests", number) { return manifest }
-        throw .corrupt(reason: "\(title): manifests/\(number) is missing or corrupt")
+        let contents = try store.get("\(name)/manifests/\(number)")
+        if let manifest = Self.manifest(in: contents) { return manifest }
+        throw .corrupt(reason: "\(title): " + Self.damage(ofManifest: number, contents))
     }
 
     /// Oldest first. It reads no chunk.
     public func parts() throws(StorageError) -> [BackupPart] {
-        let (complete, all) = (try numbers(in: "complete"), try numbers())
-        let sizes = all.isEmpty ? [:] : try store.list(name + "/chunks/")
+        let (markers, all) = (try store.list(name + "/complete/"), try numbers())
+        guard !all.isEmpty else { return [] }
+        let inventory = try ChunkInventory(of: name, in: store)
         return try all.map { number throws(StorageError) in
-            var (manifest, damage) = (try read("manifests", number), String?.none)
+            let contents = try store.get("\(name)/manifests/\(number)")
+            var (manifest, damage) = (Self.manifest(in: contents), String?.none)
             if let files = manifest?.files {
-                damage = files.lazy.compactMap { Self.missingChunk(of: $0, sizes) }.first.map {
+                damage = inventory.missingChunk(of: files).map {
                     "chunks/\($0) is missing or truncated"
                 }
             } else {
                 (manifest, damage) = (
-                    try read("complete", number), "manifests/\(number) is missing or corrupt"
+                    try read("complete", number), Self.damage(ofManifest: number, contents)
                 )
             }
+            let marker = markers[String(number)]
             var part = BackupPart(
-                folder: name, number: number, time: manifest?.time ?? .max, note: manifest?.note,
-                files: manifest?.files.count ?? 0, bytes: manifest?.size ?? 0, damage: damage)
-            part.isPending = !complete.contains(number)
+                folder: name, number: number,
+                time: manifest?.time ?? (contents == .archived ? marker?.time : nil) ?? .max,
+                note: manifest?.note, files: manifest?.files.count ?? 0, bytes: manifest?.size ?? 0,
+                damage: damage)
+            part.isPending = marker == nil
             return part
         }
     }
 
-    private static func missingChunk(of file: BackupManifest.File, _ sizes: [String: Int])
-        -> String?
-    {
-        zip(file.chunks, file.ranges).first { sizes[$0] != $1.count }?.0
-    }
-
     func chunk(_ hash: String) throws(StorageError) -> [UInt8] {
-        guard let bytes = try store.get("\(name)/chunks/\(hash)") else {
-            throw .corrupt(reason: "\(title)/chunks/\(hash) is missing")
+        switch try store.get("\(name)/chunks/\(hash)") {
+        case .found(let bytes) where digest(of: bytes) == hash: return bytes
+        case .found: throw .corrupt(reason: "\(title)/chunks/\(hash) is corrupt")
+        case .missing: throw .corrupt(reason: "\(title)/chunks/\(hash) is missing")
+        case .archived: throw .refused(reason: "\(title)/chunks/\(hash) \(Self.archived)")
         }
-        guard digest(of: bytes) == hash else {
-            throw .corrupt(reason: "\(title)/chunks/\(hash) is corrupt")
-        }
-        return bytes
     }
 
     public func verify(_ manifest: BackupManifest, _ progress: Progress) throws(StorageError) {
@@ -110,20 +118,26 @@ public struct ChunkedFolder {
     private func corruptChunks() throws(StorageError) -> [String] {
         var corrupt: [String] = []
         for hash in try suspects()
-        where try store.get("\(name)/chunks/\(hash)").map(digest(of:)) != hash {
+        where try store.get("\(name)/chunks/\(hash)").bytes.map(digest(of:)) != hash {
             corrupt.append(hash)
         }
         return corrupt
     }
 
-    /// Adds the corruption that `verify` has found to this folder's parts, so that pruning does
-    /// not count them. A restore does not need that, and may want the rest of such a part.
-    public func noteCorruption(in parts: inout [BackupPart]) throws(StorageError) {
-        guard case let corrupt = Set(try corruptChunks()), !corrupt.isEmpty else { return }
+    /// Marks this folder's parts that have an archived chunk, or one that `verify` has found
+    /// corrupt, so that pruning does not count them. A restore does not need that, and may want the
+    /// rest of such a part.
+    public func noteUnreadableChunks(in parts: inout [BackupPart]) throws(StorageError) {
+        var inventory = try ChunkInventory(of: name, in: store)
+        let corrupt = Set(try corruptChunks())
+        guard !corrupt.isEmpty || inventory.mayHaveArchivedChunks else { return }
         for index in parts.indices where parts[index].folder == name && parts[index].damage == nil {
-            let chunks = try read("manifests", parts[index].number)?.files.flatMap(\.chunks) ?? []
-            parts[index].damage = chunks.first(where: corrupt.contains).map {
-                "chunks/\($0) is corrupt"
+            for hash in try read("manifests", parts[index].number)?.files.flatMap(\.chunks) ?? [] {
+                let isArchived = try inventory.isArchived(hash)
+                guard isArchived || corrupt.contains(hash) else { continue }
+                parts[index].damage =
+                    "chunks/\(hash) " + (isArchived ? Self.archived : "is corrupt")
+                break
             }
         }
     }
@@ -154,21 +168,21 @@ public struct ChunkedFolder {
         try store.put("\(name)/\(kind)/\(number)", digest(of: text).utf8 + [0x0A] + text)
     }
 
-    /// Stores the chunks that the folder lacks, and then a manifest.
+    /// Stores the chunks that the folder lacks or cannot read, and then a manifest.
     ///
     /// - Parameter header: a manifest without files.
+    /// - Returns: how many archived chunks it has stored again.
     public func upload(
         _ pinned: PinnedFiles, as header: BackupManifest, number: Int, _ progress: Progress
-    ) throws(StorageError) {
-        var (manifest, sizes) = (header, try store.list(name + "/chunks/"))
-        for hash in try corruptChunks() { sizes[hash] = nil }
+    ) throws(StorageError) -> Int {
+        var (manifest, inventory) = (header, try ChunkInventory(of: name, in: store))
+        for hash in try corruptChunks() { inventory.distrust(hash) }
         let previous = try read("manifests", try numbers(in: "manifests").last ?? 0)?.files ?? []
         let known = Dictionary(previous.map { ($0.identity, $0) }) { $1 }
         for source in pinned.files {
             var file = BackupManifest.File(
                 name: source.name, size: source.size, identity: pinned.identity(of: source))
-            if file.identity != nil, let same = known[file.identity],
-                Self.missingChunk(of: same, sizes) == nil
+            if file.identity != nil, let same = known[file.identity], try inventory.isReusable(same)
             {
                 manifest.files.append(same)
                 try progress(file.size, false)
@@ -177,8 +191,7 @@ public struct ChunkedFolder {
             for range in file.ranges {
                 let bytes = try pinned.read(source, range)
                 let hash = digest(of: bytes)
-                let isNew = sizes.updateValue(bytes.count, forKey: hash) != bytes.count
-                if isNew { try store.put("\(name)/chunks/\(hash)", bytes) }
+                let isNew = try inventory.add(bytes, as: hash)
                 file.chunks.append(hash)
                 try progress(bytes.count, isNew)
             }
@@ -189,6 +202,7 @@ public struct ChunkedFolder {
             manifest.files.append(file)
         }
         try write(manifest, "manifests", number)
+        return inventory.renewedCount
     }
 
     public func commit(_ header: BackupManifest, number: Int) throws(StorageError) {

@@ -7,13 +7,41 @@ public protocol ObjectStore: AnyObject {
     var title: String { get }
     /// Set if the objects are local files.
     var directory: String? { get }
+    /// Whether a deletion has left the object as an earlier version, which still takes space.
+    var keepsDeletedObjects: Bool { get }
 
     func put(_ name: String, _ bytes: [UInt8]) throws(StorageError)
-    /// Nil if there is no such object.
-    func get(_ name: String) throws(StorageError) -> [UInt8]?
+    func get(_ name: String) throws(StorageError) -> ObjectContents
+    /// Whether `get` would find it archived. The object must not be empty.
+    func isArchived(_ name: String) throws(StorageError) -> Bool
     func delete(_ name: String) throws(StorageError)
-    /// The sizes of the objects and folders in a folder, which is empty or ends with a slash.
-    func list(_ folder: String) throws(StorageError) -> [String: Int]
+    /// The objects and folders in a folder, which is empty or ends with a slash.
+    func list(_ folder: String) throws(StorageError) -> [String: ObjectEntry]
+}
+
+public enum ObjectContents: Equatable, Sendable {
+    case found([UInt8])
+    case missing
+    /// It cannot be read until somebody has restored it from the store's archive.
+    case archived
+
+    var bytes: [UInt8]? { if case .found(let bytes) = self { bytes } else { nil } }
+}
+
+/// What a listing says of an object.
+public struct ObjectEntry: Sendable {
+    enum Tier {
+        case instant
+        /// It can be read only while it has a temporary copy.
+        case archive
+        /// The store may have archived it without saying so.
+        case unknown
+    }
+
+    let size: Int
+    /// Of its upload, in seconds since 1970.
+    var time: Int?
+    var tier = Tier.instant
 }
 
 /// Room for the manifest of a member with 15 TB.
@@ -23,6 +51,7 @@ let objectSizeMax = 256 << 20
 public final class DirectoryStore: ObjectStore {
     public let title: String
     public var directory: String? { title }
+    public var keepsDeletedObjects: Bool { false }
     private let freeBytesMin: Int
 
     public init(_ path: String, freeBytesMin: Int) {
@@ -48,20 +77,24 @@ public final class DirectoryStore: ObjectStore {
         }
     }
 
-    public func get(_ name: String) throws(StorageError) -> [UInt8]? {
-        guard let size = FileSystem.size(of: title + "/" + name) else { return nil }
-        return try BackupDatabase.read(title + "/" + name, 0..<min(size, objectSizeMax))
+    public func get(_ name: String) throws(StorageError) -> ObjectContents {
+        guard let size = FileSystem.size(of: title + "/" + name) else { return .missing }
+        return .found(try BackupDatabase.read(title + "/" + name, 0..<min(size, objectSizeMax)))
     }
+
+    public func isArchived(_ name: String) -> Bool { false }
 
     public func delete(_ name: String) throws(StorageError) {
         try withFiles { () throws(PlatformError) in try FileSystem.removeFile(title + "/" + name) }
     }
 
-    public func list(_ folder: String) throws(StorageError) -> [String: Int] {
+    public func list(_ folder: String) throws(StorageError) -> [String: ObjectEntry] {
         let path = title + "/" + folder
         do {
             let names = try FileSystem.names(in: path).filter { !$0.hasPrefix(".") }
-            return Dictionary(names.map { ($0, FileSystem.size(of: path + $0) ?? 0) }) { $1 }
+            return Dictionary(
+                names.map { ($0, ObjectEntry(size: FileSystem.size(of: path + $0) ?? 0)) }
+            ) { $1 }
         } catch {
             guard case .notFound = error else { throw .refused(reason: error.description) }
             return [:]
@@ -75,7 +108,7 @@ func withFiles<Result>(_ body: () throws(PlatformError) -> Result) throws(Storag
 }
 
 /// Lets other threads run between the pieces.
-private func pieces(of bytes: [UInt8]) -> some Sequence<ArraySlice<UInt8>> {
+func pieces(of bytes: [UInt8]) -> some Sequence<ArraySlice<UInt8>> {
     stride(from: 0, to: bytes.count, by: CPUYield.pieceSize).lazy.map { start in
         CPUYield.afterPiece()
         return bytes[start...].prefix(CPUYield.pieceSize)
@@ -84,8 +117,9 @@ private func pieces(of bytes: [UInt8]) -> some Sequence<ArraySlice<UInt8>> {
 
 /// The SHA-256 in hexadecimal.
 func digest(of bytes: [UInt8]) -> String {
-    Cryptography.sha256(pieces: pieces(of: bytes)).map {
-        String(String(0x100 + Int($0), radix: 16).dropFirst())
-    }
-    .joined()
+    hexadecimal(Cryptography.sha256(pieces: pieces(of: bytes)))
+}
+
+func hexadecimal(_ bytes: [UInt8]) -> String {
+    bytes.map { String(String(0x100 + Int($0), radix: 16).dropFirst()) }.joined()
 }

@@ -16,18 +16,31 @@ public enum Cryptography {
     public static func sha256(_ message: [UInt8]) -> [UInt8] { sha256(pieces: [message[...]]) }
 
     public static func sha256(pieces: some Sequence<ArraySlice<UInt8>>) -> [UInt8] {
+        guard let digest = unsafe digest(of: pieces, EVP_sha256(), size: digestBytes) else {
+            fatalError("libcrypto has no SHA-256")
+        }
+        return digest
+    }
+
+    /// Only as a checksum that a protocol requires. Nil if libcrypto refuses, as in FIPS mode.
+    public static func md5(pieces: some Sequence<ArraySlice<UInt8>>) -> [UInt8]? {
+        unsafe digest(of: pieces, EVP_md5(), size: 16)
+    }
+
+    private static func digest(
+        of pieces: some Sequence<ArraySlice<UInt8>>, _ algorithm: OpaquePointer?, size: Int
+    ) -> [UInt8]? {
         let context = unsafe EVP_MD_CTX_new()
         defer { unsafe EVP_MD_CTX_free(context) }
-        var status = unsafe EVP_DigestInit_ex(context, EVP_sha256(), nil)
+        var status = unsafe EVP_DigestInit_ex(context, algorithm, nil)
         for piece in pieces where status == 1 {
             status = unsafe piece.withUnsafeBytes {
                 unsafe EVP_DigestUpdate(context, $0.baseAddress, $0.count)
             }
         }
-        var digest = [UInt8](repeating: 0, count: digestBytes)
+        var digest = [UInt8](repeating: 0, count: size)
         if status == 1 { status = unsafe EVP_DigestFinal_ex(context, &digest, nil) }
-        invariant(status == 1, "libcrypto has no SHA-256")
-        return digest
+        return status == 1 ? digest : nil
     }
 
     /// The keyed digest of RFC 2104 over SHA-256.

@@ -49,6 +49,7 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var joinsAsNew = false
     public internal(set) var restore = ""
     public internal(set) var restoresKeys = true
+    public internal(set) var restoreCluster = ""
     public internal(set) var backupDestination = ""
     public internal(set) var backupPeriodSeconds = 0
     public internal(set) var backupsKept = 0

@@ -53,6 +53,14 @@ extension Setting {
             time in UTC. Ignored unless 'data-dir' is empty.
             """),
         Setting(
+            .cluster, "restore-cluster", \.restoreCluster,
+            BoundedText(range: 0...32, placeholder: "ID"), default: "",
+            "the cluster whose backup 'restore' takes",
+            """
+            Its ID, or the beginning of it, as `martletctl backup --list` shows it. A restore from a
+            location with backups of several clusters needs this or a backup's name.
+            """),
+        Setting(
             .cluster, "restore-keys", \.restoresKeys, Flag(), default: "yes",
             "whether 'restore' of a cluster includes its keys",
             """

@@ -56,7 +56,7 @@ final class FixedBackend: AdminBackend {
         return RingReport(epoch: 3, n: 3, zoneViolations: 0, nodes: [node], table: [[1], [1]])
     }
 
-    func backup() throws(AdminError) -> BackupReport {
+    func backup(operation: Int?) throws(AdminError) -> BackupReport {
         try check()
         var report = BackupReport(node: 1)
         report.state = .done
@@ -64,6 +64,7 @@ final class FixedBackend: AdminBackend {
         report.name = "monday"
         report.copiedBytes = 65_536
         report.milliseconds = 9
+        report.figures["operation"] = operation
         report.backups = [
             BackupReport.Backup(name: "monday", time: 7, epoch: 3, files: 5, bytes: 70_000)
         ]
@@ -71,13 +72,15 @@ final class FixedBackend: AdminBackend {
     }
 
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport {
-        var report = try backup()
+        var report = try backup(operation: nil)
         report.state = .copying
         report.folder = order.directory
         return report
     }
 
-    func stopBackup() throws(AdminError) -> BackupReport { try backup() }
+    func stopBackup(operation: Int?) throws(AdminError) -> BackupReport {
+        try backup(operation: operation)
+    }
 
     func planRemoval(
         _ removal: Removal, of words: [String]

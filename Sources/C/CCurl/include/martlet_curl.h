@@ -1,5 +1,5 @@
-// Signed HTTP requests with libcurl, and XML with Expat. Both are loaded at their first use, so a
-// node that does not use S3 runs without them.
+// HTTP requests with libcurl, and XML with Expat. Both are loaded at their first use, so a node
+// that does not use S3 runs without them.
 
 #ifndef MARTLET_CURL_H
 #define MARTLET_CURL_H
@@ -10,22 +10,23 @@
 typedef struct martlet_http_t martlet_http_t;
 
 // A client that keeps its connection. NULL if a library is missing.
-// `signature` is the value of CURLOPT_AWS_SIGV4. An empty `ca_file` means the system's CAs.
-martlet_http_t *martlet_http_open(const char *signature, const char *ca_file);
+// An empty `ca_file` means the system's CAs.
+martlet_http_t *martlet_http_open(const char *ca_file);
 void martlet_http_close(martlet_http_t *http);
 
 // Adds a header to the next request.
 void martlet_http_add_header(martlet_http_t *http, const char *line);
 
-// Takes a part of the response, and about once a second an empty one. False cancels the request.
-typedef bool (*martlet_http_receiver_t)(void *context, const void *bytes, size_t size);
+// Takes a header line or a part of the body, and about once a second an empty part. False cancels
+// the request.
+typedef bool (*martlet_http_receiver_t)(void *context, bool is_header, const void *bytes,
+                                        size_t size);
 
 enum { martlet_http_failed = 0, martlet_http_untrusted = 1 };
 
 // Returns the HTTP status, or one of the two above. Only a PUT has a body.
-long martlet_http_send(martlet_http_t *http, const char *method, const char *url, const char *user,
-                       const char *secret, const void *body, size_t size, void *context,
-                       martlet_http_receiver_t receive);
+long martlet_http_send(martlet_http_t *http, const char *method, const char *url, const void *body,
+                       size_t size, void *context, martlet_http_receiver_t receive);
 
 // Why the last request has no status.
 const char *martlet_http_error(const martlet_http_t *http);

@@ -8,6 +8,21 @@ public import MartletRESP
 /// They are new writes, since a deletion after the backup has superseded the key's own dots. Each
 /// may be repeated after an unknown outcome, at worst with one sibling twice.
 public struct KeyRestore: Sendable {
+    /// What has become of a key.
+    public enum Result: Equatable, Sendable {
+        case written
+        /// It exists, and stays as it is.
+        case skipped
+        /// It is deleted or has expired in the backup.
+        case absent
+        case leftOut(String)
+        /// The backup's value cannot be read.
+        case corrupt
+    }
+
+    /// Up to this size, a collection that replaces a key is one write, so that no failure leaves
+    /// the key without both values. That write takes several times the size in memory.
+    public static let atomicSizeMax = 64 << 20
     private static let partSize = 256 << 10
 
     /// The arguments are the key, the type, the number of earlier elements without and with those
@@ -28,9 +43,13 @@ public struct KeyRestore: Sendable {
     /// The elements of the parts so far.
     private var written = (lasting: 0, all: 0)
     private var last: [Operation] = []
+    /// Follows the first part, so that a key that is never finished still expires.
+    private var earlyExpiry: Operation?
 
     /// Nil if the key is deleted or has expired.
-    public init?(_ object: Object, replaces: Bool, nowMs: UInt64) {
+    ///
+    /// - Parameter hasOriginal: whether the key is known to exist in the cluster.
+    public init?(_ object: Object, replaces: Bool, hasOriginal: Bool = false, nowMs: UInt64) {
         guard let view = object.view(nowMs: nowMs) else { return nil }
         (self.object, self.nowMs, self.replaces) = (object, nowMs, replaces)
         let condition = replaces ? [] : [Array("NX".utf8)]
@@ -42,7 +61,7 @@ public struct KeyRestore: Sendable {
                 "SET",
                 arguments: [values[0]] + condition + expiry.flatMap { [Array("PXAT".utf8), $0] })
             last = values.dropFirst().map { Operation("DPUT", arguments: [[], $0]) }
-        } else if object.payloadSize <= 4 * Self.partSize {
+        } else if object.payloadSize <= (hasOriginal ? Self.atomicSizeMax : 4 * Self.partSize) {
             first = Operation(
                 "martlet.store",
                 arguments: [DumpPayload.encode(view.value), expiry.first ?? [UInt8](decimal: -1)]
@@ -51,17 +70,29 @@ public struct KeyRestore: Sendable {
             (first, nextCell) = (Operation(replaces ? "DEL" : "EXISTS"), 0)
         }
         if hasMore, !expiry.isEmpty { last.append(Operation("PEXPIREAT", arguments: expiry)) }
+        if nextCell != nil { earlyExpiry = last.last }
     }
 
     public var hasMore: Bool { nextCell != nil || !last.isEmpty }
 
-    /// Whether the reply to `first` says that the key exists, and stays as it is.
-    public func isSkipped(after reply: Reply) -> Bool {
-        !replaces && (reply == .null || reply == .integer(1))
+    /// Reads all of a large collection, and returns whether it is intact.
+    public static func verify(_ object: Object, nowMs: UInt64) -> Bool {
+        var next = object.isPaged ? 0 : nil
+        while let start = next, !object.isCorrupt {
+            next = object.elements(from: start, sizeMax: partSize, nowMs: nowMs).next
+        }
+        return !object.isCorrupt
+    }
+
+    /// After `written`, the caller sends what `next` returns.
+    public func result(ofFirst reply: Reply) -> Result {
+        if let error = reply.errorLine { return .leftOut(error.text) }
+        return !replaces && (reply == .null || reply == .integer(1)) ? .skipped : .written
     }
 
     /// Check `Object.isCorrupt` before sending it.
     public mutating func next() -> Operation? {
+        if written.all > 0, let expiry = earlyExpiry.take() { return expiry }
         while let start = nextCell, let type = object.collectionType {
             let elements: [HashField]
             (elements, nextCell) = object.elements(

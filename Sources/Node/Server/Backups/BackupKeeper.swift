@@ -9,8 +9,8 @@ internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
 
-/// Takes this node's backup orders, and runs one `BackupTask` at a time, on a thread that gives way
-/// to whatever clients wait for.
+/// Takes this node's backup orders, and runs one `BackupTask` at a time in each lane, on threads
+/// that give way to whatever clients wait for.
 final class BackupKeeper: Sendable {
     struct Pin: Sendable {
         let cut: Int?
@@ -29,43 +29,56 @@ final class BackupKeeper: Sendable {
     }
 
     struct State {
-        var report: BackupReport
-        var begunNs: UInt64 = 0
-        /// When a run has last asked something of this node.
+        /// The running and the latest finished ones, in the order in which they began or ended.
+        var operations: [BackupOperation] = []
+        var lastNumber = 0
+        /// When a schedule has last asked something of this node.
         var askedNs = SystemClock.monotonicNs()
-        /// Why the running task is to end.
-        var stopReason: String?
+        /// When the last task in the lane of changes has ended.
+        var changedNs: UInt64 = 0
         var isClosed = false
         var pin: Pin?
         var upload: Upload?
+
+        var running: [BackupOperation] { operations.filter(\.isRunning) }
+
+        func isRunning(_ lane: BackupOrder.Lane) -> Bool { running.contains { $0.lane == lane } }
     }
 
     /// On the wire: this word, the method, and the order. The response is the report.
     static let word = Array("martlet.backup".utf8)
     /// No space is freed while files are pinned.
     private static let pinNsMax: UInt64 = 60_000_000_000
+    private static let listingsMax = 8
+    /// Their senders poll five times a second.
+    private static let finishedMax = 16
 
     let services: NodeServices
     let node: Int
     let history: BackupHistory
-    let state: Mutex<State>
-    private let thread = WorkerPool(name: "backup", threads: 1, queueMax: 1, isBackground: true)
+    let state = Mutex(State())
+    /// By lane.
+    private let threads = BackupOrder.Lane.allCases.map {
+        WorkerPool(
+            name: "backup-\($0)", threads: 1, queueMax: BackupKeeper.listingsMax, isBackground: true
+        )
+    }
     /// RocksDB's flush cannot be cancelled, so tasks wait for it here.
     let flusher = WorkerPool(name: "backup-flush", threads: 1, queueMax: 2)
 
     init(_ services: NodeServices, node: Int) {
         (self.services, self.node, history) = (services, node, BackupHistory(services))
-        state = Mutex(State(report: BackupReport(node: node)))
     }
 
-    var report: BackupReport {
-        state.withLock { state in
-            if state.report.isUnderWay {
-                state.report.milliseconds = Int(
-                    (SystemClock.monotonicNs() - state.begunNs) / 1_000_000)
-            }
-            return state.report
-        }
+    /// Of that operation if it is known. Otherwise of the most important running one, or the last.
+    func report(of number: Int? = nil) -> BackupReport {
+        let all = state.withLock { $0.operations }
+        if let wanted = all.first(where: { $0.number == number }) { return wanted.report }
+        let running = all.filter(\.isRunning).min { $0.lane.rawValue < $1.lane.rawValue }
+        guard let shown = running ?? all.last else { return BackupReport(node: node) }
+        var report = shown.report
+        report.previous = all.last { $0 !== shown && !$0.isRunning }?.report.json
+        return report
     }
 
     func begin(_ order: BackupOrder) throws(AdminError) -> BackupReport {
@@ -76,50 +89,78 @@ final class BackupKeeper: Sendable {
         else {
             throw .refused("a backup in the data directory would be lost with it")
         }
-        var report = BackupReport(node: node)
-        report.folder = order.directory + "/" + BackupPart.folder(ofNode: order.node ?? node)
-        report.figures["operation"] = Int(SystemClock.wallUs())
-        switch order.task {
-        case .make(let name), .prepare(let name), .upload(let name, _, _):
-            (report.state, report.name) = (.copying, name)
-        case .cut, .commit, .restore: report.state = .copying
-        case .check(let name): (report.state, report.name) = (.checking, name ?? "")
-        case .drop, .dropNumber, .keep, .checkNumber, .list, .listOwn: report.state = .checking
+        let admission = state.withLock { state -> Result<BackupReport, AdminError> in
+            if let activity = Self.obstacle(to: order.task, state) {
+                return .failure(
+                    .unavailable(
+                        "node \(node) is \(activity): wait for it, or stop it with 'martletctl "
+                            + "backup --stop'"))
+            }
+            state.lastNumber = max(state.lastNumber + 1, Int(SystemClock.wallUs()))
+            let operation = BackupOperation(order, number: state.lastNumber, node: node)
+            // A sender takes a failure in this report for a refusal, and may repeat the order.
+            let initial = operation.report
+            guard !state.isClosed,
+                threads[operation.lane.rawValue].submit({ self.carryOut(operation) })
+            else { return .failure(.unavailable("node \(node) is stopping")) }
+            state.operations.append(operation)
+            return .success(initial)
         }
-        let isFree = state.withLock { [report] state in
-            guard !state.report.isUnderWay, !state.isClosed else { return false }
-            var previous = exchange(&state.report, with: report)
-            previous.previous = nil
-            state.report.previous = previous.json
-            (state.begunNs, state.stopReason) = (SystemClock.monotonicNs(), nil)
-            return true
-        }
-        guard isFree, thread.submit({ self.carryOut(order) }) else {
-            throw .unavailable(
-                "node \(node) is running another backup: wait for it, or stop it with 'martletctl "
-                    + "backup --stop'")
-        }
-        return report
+        return try admission.get()
     }
 
-    private func carryOut(_ order: BackupOrder) {
+    private static func obstacle(to task: BackupOrder.Task, _ state: State) -> String? {
+        let count = state.running.count { $0.lane == task.lane }
+        switch task {
+        // Such a backup would show half of the restore, and take the place of a better one.
+        case .make where state.isRunning(.restore), .prepare where state.isRunning(.restore):
+            return "restoring a backup"
+        case .make, .drop, .dropNumber, .keep, .prepare, .cut, .upload, .commit:
+            return count > 0 ? "running another backup" : nil
+        case .restore: return count > 0 ? "restoring a backup" : nil
+        case .check, .checkNumber: return count > 0 ? "checking a backup" : nil
+        case .list, .listOwn: return count >= listingsMax ? "busy with other listings" : nil
+        }
+    }
+
+    private func carryOut(_ operation: BackupOperation) {
         var reason: String?
-        do throws(StorageError) { try BackupTask(order, self).run() } catch {
+        do throws(StorageError) { try BackupTask(operation, self).run() } catch {
             reason =
-                state.withLock { $0.stopReason }.flatMap { error.reason.hasPrefix($0) ? nil : $0 }
+                operation.stopReason.flatMap { error.reason.hasPrefix($0) ? nil : $0 }
                 ?? error.reason
         }
         if let reason { services.log.error("a backup has failed", ["reason": .text(reason)]) }
         state.withLock { state in
-            state.askedNs = SystemClock.monotonicNs()
-            state.report.milliseconds = Int((state.askedNs - state.begunNs) / 1_000_000)
-            (state.report.state, state.report.reason) = (reason == nil ? .done : .failed, reason)
+            if operation.lane == .change { state.changedNs = SystemClock.monotonicNs() }
+            operation.finish(failure: reason)
+            state.operations = state.operations.filter { $0 !== operation } + [operation]
+            if state.operations.count(where: { !$0.isRunning }) > Self.finishedMax,
+                let oldest = state.operations.firstIndex(where: { !$0.isRunning })
+            {
+                state.operations.remove(at: oldest)
+            }
         }
     }
 
-    func stop(_ reason: String = "it was stopped") -> BackupReport {
-        state.withLock { $0.stopReason = reason }
-        return report
+    /// Stops that operation, or all.
+    func stop(_ number: Int? = nil) -> BackupReport {
+        for operation in state.withLock({ $0.running })
+        where number ?? operation.number == operation.number {
+            operation.stop("it was stopped")
+        }
+        return report(of: number)
+    }
+
+    /// The names of the backups that are being read; empty for one that is not chosen yet.
+    var namesInUse: [String] {
+        state.withLock { $0.running }.filter { [.restore, .check].contains($0.lane) }.map(
+            \.report.name)
+    }
+
+    /// Whether a backup has been made or removed at any time since then.
+    func hasChangedBackups(sinceNs: UInt64) -> Bool {
+        state.withLock { $0.isRunning(.change) || $0.changedNs >= sinceNs }
     }
 
     /// Serves the request of a node's schedule, as the admin port would.
@@ -127,9 +168,10 @@ final class BackupKeeper: Sendable {
         state.withLock { $0.askedNs = SystemClock.monotonicNs() }
         do throws(AdminError) {
             let method = String(decoding: method, as: UTF8.self)
+            let number = (try? JSON(parsing: order))?["operation"]?.integer
             let result =
                 try method == "POST"
-                ? begin(BackupOrder(order)) : method == "DELETE" ? stop() : report
+                ? begin(BackupOrder(order)) : method == "DELETE" ? stop(number) : report(of: number)
             return .bulk(Array(result.json.text.utf8))
         } catch {
             return .error("ERR", .notDone, error.description.printable)
@@ -138,12 +180,23 @@ final class BackupKeeper: Sendable {
 
     /// Before the storage is closed.
     func shutdown() {
-        state.withLock {
-            ($0.isClosed, $0.pin, $0.stopReason) = (true, nil, "the node is stopping")
+        let running = state.withLock {
+            ($0.isClosed, $0.pin) = (true, nil)
+            return $0.running
         }
-        // Who only reads a backup does not touch the storage, and ends with the process.
-        if report.state == .copying { thread.shutdown() }
+        for operation in running { operation.stop("the node is stopping", isUrgent: true) }
+        // A task that only reads a backup does not touch the storage, and ends with the process.
+        for operation in running where operation.report.state == .copying {
+            threads[operation.lane.rawValue].shutdown()
+        }
         flusher.shutdown()
+    }
+
+    /// Nil if unknown. It reads on the flusher's thread, since the caller's may outlive the storage.
+    func holdsData() -> Bool? {
+        let (latch, facts) = (Latch<Bool?>(), NodeFacts(storage: services.storage))
+        guard flusher.submit({ latch.open(try? facts.holdsData()) }) else { return nil }
+        return latch.wait(timeoutMs: 10_000) ?? nil
     }
 
     // MARK: Pinned files

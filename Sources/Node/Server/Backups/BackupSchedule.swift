@@ -1,4 +1,5 @@
 internal import MartletAdmin
+internal import MartletBackupStore
 internal import MartletBackups
 internal import MartletEssentials
 internal import MartletLogging
@@ -21,6 +22,7 @@ final class BackupSchedule: BackupTransport, Sendable {
     private let keeper: BackupKeeper
     private let stopped = Latch<Void>()
     private let thread = WorkerPool(name: "backup-timer", threads: 1, queueMax: 1)
+    private let hasNotedVersioning = Atomic(false)
     private var services: NodeServices { keeper.services }
 
     init(_ keeper: BackupKeeper) { self.keeper = keeper }
@@ -32,7 +34,13 @@ final class BackupSchedule: BackupTransport, Sendable {
                 keeper.releaseUnusedPin()
                 let configuration = services.configuration.current
                 guard SystemClock.monotonicNs() >= retryNs, isDue(configuration) else { continue }
-                run(configuration)
+                if awaitsKeys(configuration) {
+                    services.log.warn(
+                        "a scheduled backup is skipped: this node has no keys, and "
+                            + "'backup-destination' has only backups of another cluster", [:])
+                } else {
+                    run(configuration)
+                }
                 retryNs =
                     SystemClock.monotonicNs() + UInt64(
                         min(configuration.backupPeriodSeconds / 2, Self.retrySecondsMax))
@@ -50,12 +58,27 @@ final class BackupSchedule: BackupTransport, Sendable {
         }
         let rank = services.reachability.current.reachable.count { $0.rawValue < keeper.node }
         let idleNs = keeper.state.withLock {
-            $0.report.isUnderWay ? 0 : SystemClock.monotonicNs() - $0.askedNs
+            $0.isRunning(.change) || $0.isRunning(.restore)
+                ? 0 : SystemClock.monotonicNs() - max($0.askedNs, $0.changedNs)
         }
         // After a step of the clock, the last one may seem to lie in the future.
         let age = abs(keeper.history.nowSeconds - keeper.history.times.withLock { $0.scheduled })
         let delay = rank * Self.staggerSeconds
         return age >= configuration.backupPeriodSeconds + delay && idleNs / 1_000_000_000 > delay
+    }
+
+    /// Whether this looks like a new cluster that is about to get the keys of the one before. A
+    /// backup of it would be empty, and the newest. Any member that has keys makes the backup.
+    private func awaitsKeys(_ configuration: Configuration) -> Bool {
+        // The backup reports whatever fails here.
+        guard keeper.holdsData() == false,
+            let store = try? MemberFolder.store(
+                at: configuration.backupDestination, configuration,
+                isCancelled: { self.stopped.wait(timeoutMs: 0) != nil }),
+            let clusters = try? MemberFolder.catalog(in: store).clusters
+        else { return false }
+        let own = services.reachability.current.topology.clusterID.description
+        return !clusters.isEmpty && !clusters.contains(own)
     }
 
     private func run(_ configuration: Configuration) {
@@ -77,6 +100,12 @@ final class BackupSchedule: BackupTransport, Sendable {
                     "name": .text(made.name), "members": .integer(made.reports.count),
                     "pause_ms": .integer(made.pauseMs ?? 0),
                 ])
+            if made.pruned?.isVersioned == true,
+                !hasNotedVersioning.exchange(true, ordering: .relaxed)
+            {
+                services.log.warn(
+                    "'backup-keep' frees no space: " + BackupRun.Pruned.versioningNotice, [:])
+            }
         } catch {
             keeper.history.failures.add(1, ordering: .relaxed)
             services.log.error("a scheduled backup has failed", ["reason": .text(error.reason)])

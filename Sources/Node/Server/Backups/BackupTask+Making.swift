@@ -100,8 +100,15 @@ extension BackupTask {
             number: (parts.map(\.number).max() ?? 0) + 1, directory: order.directory)
         report { $0.figures["total_bytes"] = size }
         do throws(StorageError) {
-            try folder.chunked.upload(
+            let renewed = try folder.chunked.upload(
                 pin.files, as: upload.header, number: upload.number, noteCopied)
+            if renewed > 0 {
+                report { $0.figures["archived_chunks"] = renewed }
+                services.log.warn(
+                    "chunks of backups were archived, and were stored again: exclude the location "
+                        + "from lifecycle rules that archive",
+                    ["chunks": .integer(renewed), "folder": .text(folder.title)])
+            }
         } catch {
             // Otherwise its chunks stay for the next attempt.
             if case .full = error { try folder.chunked.collectGarbage() }
@@ -183,7 +190,7 @@ extension BackupTask {
                 try noteCopied(bytes, isCopied: true)
                 return true
             } catch {
-                _ = keeper.stop(error.reason)
+                operation.stop(error.reason)
                 return false
             }
         }

@@ -6,14 +6,13 @@ internal import MartletMembership
 internal import MartletPlatform
 internal import MartletSettings
 internal import MartletStorage
-internal import Synchronization
 
-/// One `BackupOrder` being carried out, on the keeper's thread.
+/// One `BackupOrder` being carried out, on the keeper's thread for its lane.
 final class BackupTask {
     /// Between two looks at what clients notice.
     private static let lookNs: UInt64 = 100_000_000
 
-    let order: BackupOrder
+    let operation: BackupOperation
     let keeper: BackupKeeper
     let store: any ObjectStore
     /// When what was copied so far should have been, at the rate.
@@ -21,13 +20,14 @@ final class BackupTask {
     private var lookedNs: UInt64 = 0
     private var bytesPerSecond = 1
 
-    init(_ order: BackupOrder, _ keeper: BackupKeeper) throws(StorageError) {
-        (self.order, self.keeper) = (order, keeper)
-        store = try MemberFolder.store(at: order.directory, keeper.services.configuration.current) {
-            keeper.state.withLock { $0.stopReason != nil }
-        }
+    init(_ operation: BackupOperation, _ keeper: BackupKeeper) throws(StorageError) {
+        (self.operation, self.keeper) = (operation, keeper)
+        store = try MemberFolder.store(
+            at: operation.order.directory, keeper.services.configuration.current
+        ) { operation.stopReason != nil }
     }
 
+    var order: BackupOrder { operation.order }
     var services: NodeServices { keeper.services }
     var topology: Topology { services.reachability.current.topology }
     private var owner: Int { order.node ?? keeper.node }
@@ -48,21 +48,39 @@ final class BackupTask {
         case .dropNumber(let number): try remove { $0 == number }
         case .keep(let count):
             var parts = try folder.parts()
-            try folder.chunked.noteCorruption(in: &parts)
+            try folder.chunked.noteUnreadableChunks(in: &parts)
             let oldest =
                 parts.filter { $0.damage == nil && !$0.isPending }.suffix(count).first?.number ?? 0
-            try remove { $0 < oldest }
-        case .check(let name): try folder.verify(find(name), noteRead)
-        case .checkNumber(let number): try folder.verify(number, noteRead)
-        case .list, .listOwn:
-            var parts = try order.task == .list ? MemberFolder.parts(in: store) : folder.parts()
-            for name in Set(parts.map(\.folder)) {
-                try ChunkedFolder(name, in: store).noteCorruption(in: &parts)
-            }
-            report { $0.parts = parts }
-            return show(parts.filter { $0.folder == BackupPart.folder(ofNode: owner) })
+            let inUse = keeper.namesInUse
+            let spared = parts.filter { inUse.contains("") || inUse.contains($0.note?.name ?? "") }
+            try remove { number in number < oldest && !spared.contains { $0.number == number } }
+        case .check(let name): try check(find(name))
+        case .checkNumber(let number): try check(number)
+        case .list, .listOwn: return try list()
         }
         show(try folder.parts())
+    }
+
+    private func list() throws(StorageError) {
+        let begunNs = SystemClock.monotonicNs()
+        var parts = try order.task == .list ? MemberFolder.parts(in: store) : folder.parts()
+        for name in Set(parts.map(\.folder)) {
+            try ChunkedFolder(name, in: store).noteUnreadableChunks(in: &parts)
+        }
+        let (inUse, hasChanged) = (keeper.namesInUse, keeper.hasChangedBackups(sinceNs: begunNs))
+        report {
+            $0.parts = parts
+            if !inUse.isEmpty { $0.details["in_use"] = .array(inUse.map(JSON.string)) }
+            if hasChanged { $0.figures["concurrent_changes"] = 1 }
+        }
+        show(parts.filter { $0.folder == BackupPart.folder(ofNode: owner) })
+    }
+
+    private func check(_ number: Int) throws(StorageError) {
+        // Pruning spares a backup by its name.
+        let name = try folder.parts().first { $0.number == number }?.note?.name
+        report { $0.name = name ?? $0.name }
+        try folder.verify(number, noteRead)
     }
 
     func requireLevel(for subject: String) throws(StorageError) {
@@ -85,13 +103,18 @@ final class BackupTask {
         let (parts, cluster) = (try folder.parts(), topology.clusterID.description)
         guard parts.compactMap(\.note).allSatisfy({ $0.cluster == cluster && $0.node == owner })
         else {
-            throw .refused(reason: "\(folder.title) has backups of another cluster")
+            let other = parts.compactMap(\.note?.cluster).first { $0 != cluster }
+            throw .refused(
+                reason: "\(folder.title) has backups of "
+                    + (other.map { "another cluster, \($0)" } ?? "another member")
+                    + ": choose another location")
         }
         return parts
     }
 
     private func remove(_ isRemoved: (_ number: Int) -> Bool) throws(StorageError) {
         for part in try ownParts() where isRemoved(part.number) { try folder.remove(part.number) }
+        if store.keepsDeletedObjects { report { $0.details["versioned"] = true } }
         // Another member may be uploading. It collects its own garbage after its next backup.
         guard
             owner == keeper.node
@@ -102,9 +125,7 @@ final class BackupTask {
 
     // MARK: Progress
 
-    func report(_ change: (inout BackupReport) -> Void) {
-        keeper.state.withLock { change(&$0.report) }
-    }
+    func report(_ change: (inout BackupReport) -> Void) { operation.update(change) }
 
     func show(_ parts: [BackupPart]) {
         report {
@@ -136,9 +157,7 @@ final class BackupTask {
     /// Throws as soon as the task is to end.
     func pause(ns: UInt64) throws(StorageError) {
         for left in stride(from: Int(ns / 1000), through: 0, by: -Int(Self.lookNs / 1000)) {
-            if let reason = keeper.state.withLock({ $0.stopReason }) {
-                throw .refused(reason: reason)
-            }
+            if let reason = operation.stopReason { throw .refused(reason: reason) }
             if left > 0 { SystemClock.sleep(us: UInt32(min(left, Int(Self.lookNs / 1000)))) }
         }
     }

@@ -51,6 +51,15 @@ struct MemberFolder {
         return parts
     }
 
+    /// The backups of all members, for a restore. Members may be changing them meanwhile.
+    static func catalog(in store: any ObjectStore, isCopy: (String) -> Bool = { _ in false })
+        throws(StorageError) -> BackupCatalog
+    {
+        try BackupCatalog.settled { () throws(StorageError) in
+            (BackupCatalog(try parts(in: store, isCopy: isCopy)), true)
+        }
+    }
+
     /// Oldest first.
     func parts() throws(StorageError) -> [BackupPart] {
         var earlier: [BackupPart] = []

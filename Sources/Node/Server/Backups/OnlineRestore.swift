@@ -2,8 +2,10 @@ internal import MartletAdmin
 internal import MartletBackupStore
 internal import MartletBackups
 internal import MartletCommands
+internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletPlatform
@@ -14,13 +16,15 @@ internal import MartletSettings
 internal import MartletStorage
 
 /// Writes keys of a backup into the running cluster, as a client would.
+///
+/// A key that the cluster rejects is left out, and the restore fails after all others are written.
 final class OnlineRestore {
     private typealias Command = (key: ObjectKey, operation: Operation)
 
     private static let (batchKeysMax, batchBytesMax) = (512, 1 << 20)
     /// A second apart, which outlasts a restart.
     private static let attemptsMax = 60
-    /// A cache makes room within these, and a quota never does.
+    /// Within these a cache makes room, and a quota notices a deletion.
     private static let fullAttemptsMax = 5
     private static let replyMsMax: UInt64 = 120_000
 
@@ -28,47 +32,58 @@ final class OnlineRestore {
     private let task: BackupTask
     private var batch: [(key: ObjectKey, restore: KeyRestore)] = []
     private var batchBytes = 0
+    private var leftOut = LeftOutKeys()
 
     init(_ selection: BackupOrder.Selection, _ task: BackupTask) {
         (self.selection, self.task) = (selection, task)
     }
 
+    private var nowMs: UInt64 { task.services.clusterTimeUs / 1000 }
+
     func run() throws(StorageError) {
         try task.requireLevel(for: "a restore into a running cluster")
-        let catalog = BackupCatalog(try MemberFolder.parts(in: task.store))
+        let catalog = try MemberFolder.catalog(in: task.store)
         let choice: BackupChoice
         do throws(BackupRefusal) {
-            choice = try catalog.chooseForCluster(named: selection.name)
+            choice = try catalog.chooseForCluster(named: selection.name, of: selection.cluster)
         } catch {
             throw .refused(reason: "\(task.store.title): \(error.reason)")
         }
-        task.report { $0.name = choice.name }
-        count(restored: 0, skipped: 0)
+        task.report {
+            $0.name = choice.name
+            $0.details["cluster"] = .string(choice.cluster)
+            for name in ["keys_restored", "keys_skipped", "keys_left_out"] { $0.figures[name] = 0 }
+        }
         let configuration = task.services.configuration.current
         let cache = try ChunkCache(
             in: configuration.dataDirectory + "/backup-chunks",
             freeBytesMin: configuration.diskFloorBytes)
-        var pieces = PiecewiseRestore(replaces: selection.replaces)
-        var failure: StorageError?
-        do throws(StorageError) { try copy(choice, cache, &pieces) } catch { failure = error }
+        var (failure, hasBegun) = (StorageError?.none, false)
+        do throws(StorageError) {
+            let reader = try BackupReader(choice, in: task.store, cache, task.noteRead) {
+                error throws(StorageError) in throw error
+            }
+            // Nothing is overwritten from a backup that cannot be restored to its end.
+            if selection.replaces {
+                try read(reader, cache, percents: 0..<50) { _, object in
+                    _ = KeyRestore.verify(object, nowMs: nowMs)
+                }
+            }
+            hasBegun = true
+            try read(reader, cache, percents: (selection.replaces ? 50 : 0)..<100, copy)
+            try writeBatch()
+        } catch {
+            failure = error
+        }
+        task.report { $0.details["left_out"] = leftOut.json }
         try cache.clear()
-        guard failure != nil || !pieces.partial.isEmpty else {
-            return task.report { $0.figures["percent"] = 100 }
-        }
-        var reason = (failure.map { "\($0.reason); " } ?? "") + "the restore is incomplete"
-        if !pieces.partial.isEmpty {
-            let keys = pieces.partial.map { "\(Self.title(of: $0.key)) in database \($0.database)" }
-            reason +=
-                "; a restore was interrupted while it wrote \(keys.joined(separator: ", "))"
-                + ": check them, and to restore them delete them or add --replace"
-        }
-        let isCorrupt = failure?.isDamage == true
+        if failure == nil { task.report { $0.figures["percent"] = 100 } }
+        guard failure != nil || leftOut.count > 0 else { return }
+        let state = hasBegun ? "the restore is incomplete" : "no key was changed"
+        let advice = failure.map { $0.isDamage ? choice.alternative : "; run it again" } ?? ""
         throw .refused(
-            reason: reason + (isCorrupt ? catalog.alternative(to: choice.name) : "; run it again"))
-    }
-
-    private static func title(of key: [UInt8]) -> String {
-        "'\(String(decoding: key, as: UTF8.self).printable)'"
+            reason: [failure?.reason, leftOut.summary, state].compactMap(\.self)
+                .joined(separator: "; ") + advice)
     }
 
     private func isSelected(_ key: ObjectKey) -> Bool {
@@ -76,66 +91,124 @@ final class OnlineRestore {
             && selection.database ?? key.database.index == key.database.index
     }
 
-    private func copy(_ choice: BackupChoice, _ cache: ChunkCache, _ pieces: inout PiecewiseRestore)
-        throws(StorageError)
-    {
-        let reader = try BackupReader(choice, in: task.store, cache, task.noteRead) {
-            error throws(StorageError) in throw error
-        }
-        var (fetched, percent) = (0, -1)
+    /// Visits the selected keys. Fails after one whose object has turned out to be corrupt.
+    private func read(
+        _ reader: BackupReader, _ cache: ChunkCache, percents: Range<Int>,
+        _ visit: (ObjectKey, Object) throws(StorageError) -> Void
+    ) throws(StorageError) {
+        var (fetched, shown) = (cache.fetchedBytes, -1)
         try reader.forEachKey(where: isSelected, isLenient: false) {
             key, object throws(StorageError) in
             try task.noteRead(
                 cache.fetchedBytes - exchange(&fetched, with: cache.fetchedBytes), isCopied: true)
-            if exchange(&percent, with: key.percentOfRing) != key.percentOfRing {
-                task.report { $0.figures["percent"] = key.percentOfRing }
+            let percent = percents.lowerBound + key.percentOfRing * percents.count / 100
+            if exchange(&shown, with: percent) != percent {
+                task.report { $0.figures["percent"] = percent }
             }
-            let nowMs = task.services.clusterTimeUs / 1000
-            guard let object,
-                let restore = KeyRestore(object, replaces: selection.replaces, nowMs: nowMs),
-                !object.isCorrupt
-            else { return }
-            guard !restore.hasMore else { return try write(object, to: key, nowMs: nowMs, &pieces) }
-            batch.append((key, restore))
-            batchBytes += object.payloadSize
-            if batch.count >= Self.batchKeysMax || batchBytes >= Self.batchBytesMax {
-                try writeBatch()
-            }
+            if let object { try visit(key, object) }
         }
-        try writeBatch()
+    }
+
+    private func copy(_ key: ObjectKey, _ object: Object) throws(StorageError) {
+        guard let restore = KeyRestore(object, replaces: selection.replaces, nowMs: nowMs),
+            !object.isCorrupt
+        else { return }
+        guard !restore.hasMore else { return try write(object, to: key) }
+        batch.append((key, restore))
+        batchBytes += object.payloadSize
+        if batch.count >= Self.batchKeysMax || batchBytes >= Self.batchBytesMax {
+            try writeBatch()
+        }
     }
 
     private func writeBatch() throws(StorageError) {
         let replies = try send(batch.map { ($0.key, $0.restore.first) })
-        let skipped = zip(batch, replies).count { $0.restore.isSkipped(after: $1) }
-        count(restored: batch.count - skipped, skipped: skipped)
+        for ((key, restore), reply) in zip(batch, replies) {
+            note(restore.result(ofFirst: reply), of: key)
+        }
         (batch, batchBytes) = ([], 0)
     }
 
-    private func write(
-        _ object: Object, to key: ObjectKey, nowMs: UInt64, _ pieces: inout PiecewiseRestore
-    ) throws(StorageError) {
+    private func write(_ object: Object, to key: ObjectKey) throws(StorageError) {
         if object.isPaged {
             task.services.log.info(
-                "restoring a key in parts", ["key": .text(key.bytes.percentEncoded)])
+                "restoring a large key", ["key": .text(key.bytes.percentEncoded)])
         }
-        let isWritten = try pieces.write(object, to: key.bytes, in: key.database, nowMs: nowMs) {
+        var pieces = PiecewiseRestore(of: key.bytes, in: key.database, replaces: selection.replaces)
+        var result = KeyRestore.Result.absent
+        defer {
+            task.operation.setDefersStop(false)
+            if pieces.isPartial, result == .absent || result == .corrupt {
+                result = .leftOut(PiecewiseRestore.partlyWritten)
+            }
+            // The parts of a key that expires meanwhile are rejected.
+            if object.isCorrupt || object.isLive(nowMs: nowMs) { note(result, of: key) }
+        }
+        var hasDeleted = false
+        result = try pieces.write(object, within: limits(of: key), nowMs: nowMs) {
             request throws(StorageError) in
-            try send([(ObjectKey(request.key, in: request.database ?? .zero), request.operation)])[
-                0]
-        }
-        if !object.isCorrupt { count(restored: isWritten ? 1 : 0, skipped: isWritten ? 0 : 1) }
-    }
-
-    private func count(restored: Int, skipped: Int) {
-        task.report {
-            $0.figures["keys_restored", default: 0] += restored
-            $0.figures["keys_skipped", default: 0] += skipped
+            if request.operation.name == "del" {
+                try task.pause(ns: 0)
+                task.operation.setDefersStop(true)
+                hasDeleted = true
+            }
+            let target = ObjectKey(request.key, in: request.database ?? .zero)
+            return try send([(target, request.operation)], awaitsQuota: hasDeleted)[0]
         }
     }
 
-    /// Repeats the commands that fail, unless they would fail again.
-    private func send(_ commands: [Command]) throws(StorageError) -> [Reply] {
+    private func note(_ result: KeyRestore.Result, of key: ObjectKey) {
+        let figure: String
+        switch result {
+        case .written: figure = "keys_restored"
+        case .skipped: figure = "keys_skipped"
+        case .leftOut(let reason):
+            leftOut.add(key.bytes, database: key.database.index, reason: reason)
+            figure = "keys_left_out"
+        case .absent, .corrupt: return
+        }
+        task.report { $0.figures[figure, default: 0] += 1 }
+    }
+
+    // MARK: Limits
+
+    /// Its keyspace's, or else its database's. A linearizable key is in no cache.
+    private func bound(of key: ObjectKey) -> SizeBound? {
+        let topology = task.topology
+        let keyspace = topology.keyspaces.index(of: key.bytes).map {
+            SizeBound.Scope.keyspace(topology.keyspaces.prefixes[$0])
+        }
+        let bound =
+            topology.bounds.first { $0.scope == keyspace }
+            ?? topology.bounds.first { $0.scope == .database(key.database) }
+        let isLinearizable = topology.linearizable.contains(
+            key.bytes, in: key.database, topology.keyspaces)
+        return bound?.evicts == true && isLinearizable ? nil : bound
+    }
+
+    private func limits(of key: ObjectKey) throws(StorageError) -> PiecewiseRestore.Limits {
+        var limits = PiecewiseRestore.Limits()
+        limits.collectionSizeMax = task.services.configuration.current.collectionBytesMax
+        guard let bound = bound(of: key) else { return limits }
+        limits.boundSizeMax = bound.sizeMax
+        guard !bound.evicts else { return limits }
+        guard
+            let shards = try? task.services.collect(
+                timeoutMs: Self.replyMsMax, { $0.index == 0 ? $0.dataPlane.boundStatistics : [] })
+        else { throw .refused(reason: "the event loop does not respond") }
+        let used = shards.joined().first { $0.bound.scope == bound.scope }?.bytes ?? 0
+        limits.quotaRoom = bound.sizeMax - used
+        return limits
+    }
+
+    // MARK: Sending
+
+    /// Repeats the commands that fail. An error reply in the result rejects only its key.
+    ///
+    /// - Parameter awaitsQuota: whether a quota may still count a value that was just deleted.
+    private func send(_ commands: [Command], awaitsQuota: Bool = false) throws(StorageError)
+        -> [Reply]
+    {
         var (replies, open, attempts) = (
             commands.map { _ in Reply.null }, Array(commands.indices), 0
         )
@@ -147,16 +220,27 @@ final class OnlineRestore {
             guard let results = latch.wait(timeoutMs: Self.replyMsMax) else {
                 throw .refused(reason: "the event loop does not respond")
             }
-            for (index, reply) in zip(open, results) {
+            for (index, reply) in zip(exchange(&open, with: []), results) {
                 replies[index] = reply
-                guard let error = reply.errorLine,
-                    attempts >= (error.code == "OOM" ? Self.fullAttemptsMax : Self.attemptsMax)
-                        || ["ERR", "WRONGTYPE", "DISKFULL", "READONLY"].contains(error.code)
-                else { continue }
-                let key = Self.title(of: commands[index].key.bytes)
-                throw .refused(reason: "key \(key): \(error.text)")
+                let (key, operation) = commands[index]
+                guard let error = reply.errorLine, !["ERR", "WRONGTYPE"].contains(error.code) else {
+                    continue
+                }
+                if error.code == "OOM" {
+                    let makesRoom = bound(of: key).map {
+                        $0.evicts && operation.payloadSize <= $0.sizeMax
+                    }
+                    guard awaitsQuota || makesRoom != false, attempts < Self.fullAttemptsMax else {
+                        continue
+                    }
+                } else if attempts >= Self.attemptsMax
+                    || ["DISKFULL", "READONLY"].contains(error.code)
+                {
+                    let name = String(decoding: key.bytes, as: UTF8.self).printable
+                    throw .refused(reason: "key '\(name)': \(error.text)")
+                }
+                open.append(index)
             }
-            open.removeAll { !replies[$0].isError }
         }
         return replies
     }

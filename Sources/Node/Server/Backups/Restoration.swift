@@ -53,16 +53,17 @@ final class Restoration {
     private init(_ configuration: Configuration, filesMax: Int, _ log: Log) throws(RestorePlan
         .Failure)
     {
-        let source = RestorePlan.Source(
+        var source = RestorePlan.Source(
             configuration.restore, isFolder: BackupFolder.exists(configuration.restore))
-        let found: (store: any ObjectStore, scope: RestorePlan.Scope, parts: [BackupPart])
+        source.cluster = configuration.restoreCluster.isEmpty ? nil : configuration.restoreCluster
+        let found: (store: any ObjectStore, scope: RestorePlan.Scope, catalog: BackupCatalog)
         do throws(StorageError) {
             found = try Self.find(at: source.path, configuration)
         } catch {
             throw RestorePlan.Failure(reason: "'restore': \(error.reason)")
         }
         plan = try RestorePlan(
-            source, found.scope, BackupCatalog(found.parts),
+            source, found.scope, found.catalog,
             isLenient: configuration.recovery.isWanted, joins: !configuration.join.isEmpty)
         (store, self.configuration, self.log) = (found.store, configuration, log)
         options = Node.storageOptions(configuration, filesMax: filesMax)
@@ -70,14 +71,14 @@ final class Restoration {
 
     /// The members' folders in `path`, or `path` and those beside it if it is one itself.
     private static func find(at path: String, _ configuration: Configuration) throws(StorageError)
-        -> (any ObjectStore, RestorePlan.Scope, [BackupPart])
+        -> (any ObjectStore, RestorePlan.Scope, BackupCatalog)
     {
         let isStopped = { Lifecycle.shared.isStopRequested }
         let store = try MemberFolder.store(at: path, configuration, isCancelled: isStopped)
         guard try store.list("").keys.contains(where: ["private", "chunks", "manifests"].contains)
         else {
             return (
-                store, .cluster, try MemberFolder.parts(in: store) { _ in store.directory != nil }
+                store, .cluster, try MemberFolder.catalog(in: store) { _ in store.directory != nil }
             )
         }
         let own = BackupFolder.name(of: path)
@@ -85,7 +86,7 @@ final class Restoration {
         let parent = try MemberFolder.store(
             at: above.isEmpty ? "." : String(above.dropLast()), configuration,
             isCancelled: isStopped)
-        return (parent, .member(folder: own), try MemberFolder.parts(in: parent) { $0 == own })
+        return (parent, .member(folder: own), try MemberFolder.catalog(in: parent) { $0 == own })
     }
 
     private func restore() throws(RestorePlan.Failure) {
@@ -97,7 +98,7 @@ final class Restoration {
             if configuration.restoresKeys || plan.scope != .cluster {
                 try checkSpace(for: plan.bytesNeeded)
             }
-            log.info("restoring", ["name": .text(choice.name)])
+            log.info("restoring", ["name": .text(choice.name), "cluster": .text(choice.cluster)])
             let (field, number) =
                 try plan.scope == .cluster
                 ? ("members", merge()) : ("node", extract(choice.parts[0]))
@@ -110,7 +111,8 @@ final class Restoration {
                 log.warn(plan.summary, [field: .integer(number), "name": .text(choice.name)])
             } else {
                 log.warn(
-                    "restored no keys: join the other nodes, and run 'martletctl restore'",
+                    "restored no keys: join the other nodes, and run 'martletctl restore "
+                        + "LOCATION@\(choice.name) --all'",
                     ["name": .text(choice.name)])
             }
         } catch {

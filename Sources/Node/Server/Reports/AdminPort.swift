@@ -117,9 +117,9 @@ final class StartingNode: AdminBackend {
     func plan() throws(AdminError) -> TransferReport { throw refusal }
     func preview(_ dryRun: DryRun) throws(AdminError) -> TransferReport { throw refusal }
     func leave(_ words: [String]) throws(AdminError) -> TransferReport { throw refusal }
-    func backup() throws(AdminError) -> BackupReport { throw refusal }
+    func backup(operation: Int?) throws(AdminError) -> BackupReport { throw refusal }
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport { throw refusal }
-    func stopBackup() throws(AdminError) -> BackupReport { throw refusal }
+    func stopBackup(operation: Int?) throws(AdminError) -> BackupReport { throw refusal }
     func upgrade() throws(AdminError) -> UpgradeReport { throw refusal }
     func finalizeUpgrade() throws(AdminError) -> UpgradeReport { throw refusal }
     func explain(key: [UInt8], in _: Database) throws(AdminError) -> KeyReport { throw refusal }

@@ -1,11 +1,13 @@
 internal import MartletAdmin
 
 extension NodeAdmin {
-    func backup() throws(AdminError) -> BackupReport { backups.report }
+    func backup(operation: Int?) throws(AdminError) -> BackupReport {
+        backups.report(of: operation)
+    }
 
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport {
         try backups.begin(order)
     }
 
-    func stopBackup() throws(AdminError) -> BackupReport { backups.stop() }
+    func stopBackup(operation: Int?) throws(AdminError) -> BackupReport { backups.stop(operation) }
 }

@@ -54,6 +54,8 @@ final class BackupMembers: BackupTransport {
     /// Whether the cluster makes backups of one instant.
     var canCut: Bool { status["cluster"]?["feature_level"]?.integer ?? 0 >= Self.consistentLevel }
 
+    var cluster: String { status["cluster"]?["id"]?.string ?? "" }
+
     /// Reachable or not.
     var all: [Int] {
         members.filter { $0["liveness"] != "lost" }.compactMap {
@@ -70,8 +72,7 @@ final class BackupMembers: BackupTransport {
         let nodes = clients.map(\.number).filter {
             !isLocal || $0 == status["node"]?["number"]?.integer
         }
-        var run = BackupRun(
-            directory, cluster: status["cluster"]?["id"]?.string ?? "", nodes: nodes, self)
+        var run = BackupRun(directory, cluster: cluster, nodes: nodes, self)
         run.region = region
         do { return try body(&run) } catch { throw .failed(error.reason) }
     }
@@ -90,7 +91,9 @@ final class BackupMembers: BackupTransport {
             fatalError("node \(node) is no member")
         }
         do throws(Failure) {
-            return try AdminClient.parse(client.send(method, "/v1/backup", body: order))
+            let query = order?["operation"].map { "?operation=" + $0.text } ?? ""
+            return try AdminClient.parse(
+                client.send(method, "/v1/backup" + query, body: method == "GET" ? nil : order))
         } catch {
             switch error {
             case .usage(let reason), .failed(let reason): throw BackupRun.Failure(reason)

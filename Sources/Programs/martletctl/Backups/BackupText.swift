@@ -10,7 +10,9 @@ enum BackupText {
             + "\n"
     }
 
-    static func describe(_ made: BackupRun.Made, of members: [Int], asJSON: Bool) -> String {
+    static func describe(
+        _ made: BackupRun.Made, of members: [Int], in cluster: String, asJSON: Bool
+    ) -> String {
         let absent = members.filter { node in !made.reports.contains { $0["node"]?.integer == node }
         }
         guard !asJSON else {
@@ -18,7 +20,8 @@ enum BackupText {
                 made.reports, made.name,
                 [
                     "pause_ms": made.pauseMs.map(JSON.integer) ?? .null,
-                    "absent": .array(absent.map(JSON.integer)),
+                    "absent": .array(absent.map(JSON.integer)), "cluster": .string(cluster),
+                    "pruned": made.pruned.map(json) ?? .null,
                 ])
         }
         var notes = made.pauseMs.map { "\nWrites were paused for \($0) ms.\n" } ?? ""
@@ -28,7 +31,49 @@ enum BackupText {
         for node in absent {
             notes += "Node \(node) was down or not ready, and has no part in it.\n"
         }
-        return describe(made.reports, made.name) + notes
+        if made.renewedChunkCount > 0 {
+            notes +=
+                "Stored \(Figures.plural(made.renewedChunkCount, "archived chunk")) again. Exclude "
+                + "this location from lifecycle rules that archive.\n"
+        }
+        return describe(made.reports, made.name) + notes + (made.pruned.map(Self.notes) ?? "")
+    }
+
+    static func json(_ pruned: BackupRun.Pruned) -> JSON {
+        [
+            "parts_removed": .integer(pruned.partCount),
+            "parts_in_use": .integer(pruned.sparedCount),
+            "versioned": .bool(pruned.isVersioned),
+            "other_clusters": .array(pruned.otherClusters.map(JSON.string)),
+        ]
+    }
+
+    /// Why pruning has freed less than one might expect.
+    static func notes(_ pruned: BackupRun.Pruned) -> String {
+        var text =
+            pruned.isVersioned ? "No space was freed: \(BackupRun.Pruned.versioningNotice).\n" : ""
+        if pruned.sparedCount > 0 {
+            text += "Older backups were kept for a restore or a check that is running.\n"
+        }
+        return text
+            + pruned.otherClusters.map { "The backups of another cluster, \($0), were kept.\n" }
+            .joined()
+    }
+
+    static func title(ofCluster id: String, own: String) -> String {
+        id == own ? "this cluster (\(id))" : "another cluster (\(id))"
+    }
+
+    /// The lines that follow the error of a restore.
+    static func leftOut(in report: JSON) -> String {
+        let entries = report["left_out"]?.elements ?? []
+        let lines = entries.map { entry in
+            "\n  database \(entry["database"]?.integer ?? 0), key "
+                + "'\(entry["key"]?.string?.printable ?? "")': \(entry["reason"]?.string ?? "")"
+        }
+        let unlisted = (report["keys_left_out"]?.integer ?? 0) - entries.count
+        guard !lines.isEmpty else { return "" }
+        return "\nLeft out:" + lines.joined() + (unlisted > 0 ? "\n  and \(unlisted) more" : "")
     }
 
     private static func describe(_ reports: [JSON], _ name: String) -> String {
@@ -48,11 +93,20 @@ enum BackupText {
         return "Backup \(name) is complete.\n\n" + table.text
     }
 
-    static func list(_ catalog: BackupCatalog) -> String {
+    static func list(_ catalog: BackupCatalog, own: String) -> String {
+        (catalog.clusters.map(Optional.some) + [nil]).compactMap { cluster -> String? in
+            let sets = catalog.sets.filter { catalog.cluster(of: $0) == cluster }
+            guard !sets.isEmpty else { return nil }
+            let owner = cluster.map { title(ofCluster: $0, own: own) } ?? "an unknown cluster"
+            return "Backups of \(owner):\n\n" + list(sets)
+        }.joined(separator: "\n")
+    }
+
+    private static func list(_ sets: [BackupSet]) -> String {
         var table = Table([
             ("backup", .left), ("node", .right), ("size", .right), ("files", .right),
         ])
-        for set in catalog.sets where !set.isPending {
+        for set in sets where !set.isPending {
             for part in set.intactParts {
                 table.append([
                     set.name ?? "", "\(part.node ?? 0)", Figures.bytes(Double(part.bytes)),
@@ -60,7 +114,7 @@ enum BackupText {
                 ])
             }
         }
-        let incomplete = catalog.sets.filter { $0.defect != nil }
+        let incomplete = sets.filter { $0.defect != nil }
         guard !incomplete.isEmpty else { return table.text }
         let names = incomplete.map { $0.name ?? $0.title }.joined(separator: ", ")
         return table.text + "\nIncomplete backups: \(names)\n"
@@ -68,15 +122,18 @@ enum BackupText {
     }
 
     /// The nodes' reports, and the sets that their backups form.
-    static func json(_ survey: BackupSurvey) -> String {
+    static func json(_ survey: BackupSurvey, own: String) -> String {
         let sets = survey.catalog.sets.map { set -> JSON in
             [
                 "name": set.name.map(JSON.string) ?? .null,
                 "members": .array(set.members.map(JSON.integer)),
                 "defect": set.defect.map(JSON.string) ?? .null, "time": .integer(set.time),
+                "cluster": survey.catalog.cluster(of: set).map(JSON.string) ?? .null,
             ]
         }
-        let json: JSON = ["nodes": .array(survey.reports), "sets": .array(sets)]
+        let json: JSON = [
+            "nodes": .array(survey.reports), "sets": .array(sets), "cluster": .string(own),
+        ]
         return json.text + "\n"
     }
 }

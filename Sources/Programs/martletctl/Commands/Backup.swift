@@ -15,11 +15,12 @@ extension Subcommand {
               backup DIRECTORY             make a backup
                 --keep COUNT               … and remove all but the newest complete ones
                 --region NAME              … of one region's replicas, without pausing the others
-              backup --list DIRECTORY      list the backups
+              backup --list DIRECTORY      list the backups, by cluster
               backup --check DIRECTORY     verify the newest, as a restore would
                 --name NAME                … or an older one
+                --cluster ID               … of another cluster
               backup --prune DIRECTORY     only remove backups, with --keep
-              backup --stop                cancel the operation in progress
+              backup --stop                cancel the operations in progress
 
             To create a new cluster from a backup, start a node with an empty 'data-dir' and
             '--restore DIRECTORY'. To restore one member, use '--restore DIRECTORY/node-2'.
@@ -35,20 +36,26 @@ extension Subcommand {
                 case .make:
                     let made = try run.make(
                         named: words.name, keeping: words.keep, isAtOneInstant: members.canCut)
-                    return BackupText.describe(made, of: members.all, asJSON: asJSON)
+                    return BackupText.describe(
+                        made, of: members.all, in: members.cluster, asJSON: asJSON)
                 case .list:
                     let survey = try run.survey()
-                    return asJSON ? BackupText.json(survey) : BackupText.list(survey.catalog)
+                    return asJSON
+                        ? BackupText.json(survey, own: members.cluster)
+                        : BackupText.list(survey.catalog, own: members.cluster)
                 case .check:
-                    let (name, reports) = try run.check(named: words.name)
+                    let (choice, reports) = try run.check(named: words.name, of: words.cluster)
+                    let owner = BackupText.title(ofCluster: choice.cluster, own: members.cluster)
                     return asJSON
-                        ? BackupText.json(reports, name)
-                        : "All files of \(name) passed verification.\n"
+                        ? BackupText.json(
+                            reports, choice.name, ["cluster": .string(choice.cluster)])
+                        : "All files of \(choice.name) passed verification.\nIt is a backup of \(owner).\n"
                 case .prune:
-                    let count = try run.prune(keeping: words.keep ?? .max)
+                    let pruned = try run.prune(keeping: words.keep ?? .max)
                     return asJSON
-                        ? "{\"parts_removed\":\(count)}\n"
-                        : "Removed \(Figures.plural(count, "part")) of older backups.\n"
+                        ? BackupText.json(pruned).text + "\n"
+                        : "Removed \(Figures.plural(pruned.partCount, "part")) of older backups.\n"
+                            + BackupText.notes(pruned)
                 case .stop:
                     let reports = run.stop()
                     return asJSON
@@ -68,6 +75,7 @@ struct BackupWords {
     private(set) var keep: Int?
     private(set) var name: String?
     private(set) var region: String?
+    private(set) var cluster: String?
 
     init(_ invocation: CommandInvocation) throws(Failure) {
         var words = invocation.words[...]
@@ -79,6 +87,7 @@ struct BackupWords {
             case "--prune": (task, tasks) = (.prune, tasks + 1)
             case "--stop": (task, tasks) = (.stop, tasks + 1)
             case "--name": name = try Self.value(of: word, &words)
+            case "--cluster": cluster = try Self.value(of: word, &words)
             case "--region": region = try Self.value(of: word, &words)
             case "--keep":
                 let text = try Self.value(of: word, &words)
@@ -94,7 +103,7 @@ struct BackupWords {
             }
         }
         guard tasks < 2, task == .make || (keep != nil) == (task == .prune),
-            name == nil || task != .list && task != .prune,
+            name == nil || task != .list && task != .prune, cluster == nil || task == .check,
             directory.isEmpty == (task == .stop)
         else { throw .usage("usage: martletctl \(invocation.command.synopsis)") }
         if !directory.isEmpty { try Self.check(location: directory) }

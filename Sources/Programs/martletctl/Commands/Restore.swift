@@ -15,7 +15,11 @@ extension Subcommand {
               --prefix PREFIX      the keys that begin with PREFIX
               --database NUMBER    the keys of this database
               --all                all keys
-              --replace            also overwrite the keys that exist
+              --replace            also overwrite the keys that exist, after verifying the backup
+              --cluster ID         the cluster whose backup to take, if DIRECTORY has several
+
+            Keys that the cluster rejects, as a quota does, are left out and listed at the end, and
+            the command then fails.
 
             It continues if martletctl exits. 'martletctl backup --stop' cancels it. If its node
             exits meanwhile, a large key may be incomplete until you restore that backup again.
@@ -28,24 +32,33 @@ extension Subcommand {
                 throw .failed("a restore into a running cluster needs feature level 4")
             }
             return try members.run(in: directory, isLocal: true) { run throws(BackupRun.Failure) in
-                let reports: [JSON]
-                do throws(BackupRun.Failure) { reports = try run.perform(order) } catch {
-                    throw BackupRun.Failure("the restore has failed: \(error.reason)")
-                }
-                guard let report = reports.first else {
+                guard let report = run.restore(order) else {
                     throw BackupRun.Failure("the node is no member")
                 }
-                guard !invocation.wantsJSON else { return report.text + "\n" }
-                let (restored, skipped) = (
-                    report["keys_restored"]?.integer ?? 0, report["keys_skipped"]?.integer ?? 0
-                )
-                return
-                    "Restored \(Figures.plural(restored, "key")) from backup \(report["name"]?.string ?? "").\n"
-                    + (skipped > 0
-                        ? "Skipped \(Figures.plural(skipped, "existing key")): see --replace.\n"
-                        : "")
+                let summary = restoreSummary(report, own: members.cluster)
+                guard report["state"] == "done" else {
+                    let reason = report["reason"]?.string ?? "not finished"
+                    throw BackupRun.Failure(
+                        "the restore has failed: node \(report["node"]?.integer ?? 0): \(reason)"
+                            + (report["keys_restored"] == nil ? "" : "\n" + summary)
+                            + BackupText.leftOut(in: report))
+                }
+                return (invocation.wantsJSON ? report.text : summary) + "\n"
             }
         })
+
+    private static func restoreSummary(_ report: JSON, own: String) -> String {
+        let (restored, skipped) = (
+            report["keys_restored"]?.integer ?? 0, report["keys_skipped"]?.integer ?? 0
+        )
+        let owner = report["cluster"]?.string.map {
+            " of " + BackupText.title(ofCluster: $0, own: own)
+        }
+        return "Restored \(Figures.plural(restored, "key")) from backup "
+            + "\(report["name"]?.string ?? "")\(owner ?? "")."
+            + (skipped > 0
+                ? "\nSkipped \(Figures.plural(skipped, "existing key")): see --replace." : "")
+    }
 
     private static func restoreOrder(_ all: ArraySlice<String>) throws(Failure) -> (
         directory: String, order: JSON
@@ -56,9 +69,9 @@ extension Subcommand {
             switch word {
             case "--all": break
             case "--replace": fields.append(JSON.Member("replace", true))
-            case "--prefix":
-                fields.append(
-                    JSON.Member("prefix", .string(try BackupWords.value(of: word, &words))))
+            case "--prefix", "--cluster":
+                let value = try BackupWords.value(of: word, &words)
+                fields.append(JSON.Member(String(word.dropFirst(2)), .string(value)))
             case "--database":
                 guard let number = Int(try BackupWords.value(of: word, &words)) else {
                     throw .usage("'--database' needs a number")

@@ -1,6 +1,6 @@
 extension [UInt8] {
     /// RFC 4648 section 4, with padding.
-    var base64: String {
+    public var base64: String {
         let alphabet = Array(
             "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
         var text: [UInt8] = []

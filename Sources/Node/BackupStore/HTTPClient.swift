@@ -1,16 +1,24 @@
 internal import MartletCCurl
 internal import MartletStorage
 
-/// HTTP requests with AWS Signature Version 4, on one connection.
-@safe final class SignedClient {
+/// HTTP requests on one connection.
+@safe final class HTTPClient {
+    struct Response {
+        var status = 0
+        /// Lines in lower case, without white space.
+        var headers: [String] = []
+        var body: [UInt8] = []
+    }
+
     enum Result {
-        case response(status: Int, body: [UInt8])
+        case response(Response)
         case failed(String, mayRetry: Bool)
     }
 
     /// What the C functions get in place of closures.
     private final class Sink {
         var bytes: [UInt8] = []
+        var headers: [String] = []
         var elements: [(name: String, text: String)] = []
         var isCancelled = { false }
 
@@ -20,10 +28,12 @@ internal import MartletStorage
         }
     }
 
+    private static let headersMax = 1000
+
     private let pointer: OpaquePointer
 
-    init(region: String, caFile: String) throws(StorageError) {
-        guard let opened = unsafe martlet_http_open("aws:amz:\(region):s3", caFile) else {
+    init(caFile: String) throws(StorageError) {
+        guard let opened = unsafe martlet_http_open(caFile) else {
             throw .refused(reason: "S3 needs libcurl and Expat: install libcurl4 and libexpat1")
         }
         unsafe pointer = opened
@@ -31,28 +41,31 @@ internal import MartletStorage
 
     deinit { unsafe martlet_http_close(pointer) }
 
-    /// - Parameter url: with a sorted and encoded query, since libcurl 7.88 signs it as it is.
     func send(
-        _ method: String, _ url: String, _ body: [UInt8], as credentials: S3Credentials,
+        _ method: String, _ url: String, headers: [String: String], _ body: [UInt8],
         isCancelled: @escaping () -> Bool
     ) -> Result {
-        // S3 requires this header and checks the body against it. libcurl 7.88 does not add it.
-        var headers = ["x-amz-content-sha256: " + digest(of: body)]
-        if let token = credentials.token { headers.append("x-amz-security-token: " + token) }
-        if method == "PUT" { headers.append("Content-Type: application/octet-stream") }
-        for header in headers { unsafe martlet_http_add_header(pointer, header) }
+        for (name, value) in headers {
+            unsafe martlet_http_add_header(pointer, "\(name): \(value)")
+        }
         let sink = Sink()
         sink.isCancelled = isCancelled
         let status = unsafe martlet_http_send(
-            pointer, method, url, credentials.id, credentials.secret, body, body.count,
-            Unmanaged.passUnretained(sink).toOpaque()
-        ) { context, bytes, size in
+            pointer, method, url, body, body.count, Unmanaged.passUnretained(sink).toOpaque()
+        ) { context, isHeader, bytes, size in
             let sink = unsafe Sink.at(context)
-            unsafe sink.bytes.append(contentsOf: UnsafeRawBufferPointer(start: bytes, count: size))
-            return sink.bytes.count <= objectSizeMax && !sink.isCancelled()
+            let part = unsafe [UInt8](UnsafeRawBufferPointer(start: bytes, count: size))
+            if isHeader {
+                sink.headers.append(
+                    String(decoding: part.filter { $0 > 0x20 }, as: UTF8.self).lowercased())
+            } else {
+                sink.bytes += part
+            }
+            return sink.bytes.count <= objectSizeMax && sink.headers.count <= HTTPClient.headersMax
+                && !sink.isCancelled()
         }
         guard status <= martlet_http_untrusted else {
-            return .response(status: status, body: sink.bytes)
+            return .response(Response(status: status, headers: sink.headers, body: sink.bytes))
         }
         return .failed(
             unsafe String(cString: martlet_http_error(pointer)),
