@@ -148,6 +148,71 @@ import Testing
         #expect(all.map(\.number) == [1, 1, 1, 1, 2, 2, 2, 3, 3, 3])
     }
 
+    private var shared: BackupCatalog {
+        BackupCatalog(
+            backup("old", 1, cluster: "a1") + backup("same", 2, cluster: "a1")
+                + backup("same", 1, of: [4], time: 300, cluster: "b2")
+                + backup("empty", 2, of: [4], time: 400, cluster: "b2"))
+    }
+
+    @Test(arguments: [nil, "same", "1970-01-01T00:06"])
+    func `no cluster is chosen unasked`(name: String?) throws {
+        let reason = try refusal { try shared.chooseForCluster(named: name, isLenient: true) }
+            .reason
+        #expect(reason.contains("a1, whose last is backup 'same'") && reason.contains("b2"))
+        #expect(try shared.chooseForCluster(named: name, of: "a").parts.map(\.node) == [1, 2, 3])
+        #expect(try shared.chooseForCluster(named: name, of: "b2").cluster == "b2")
+    }
+
+    @Test func `a name, a time or a folder may select the cluster`() throws {
+        #expect(try shared.chooseForCluster(named: "old").cluster == "a1")
+        #expect(try shared.chooseForCluster(named: "1970-01-01T00:04").cluster == "a1")
+        #expect(try shared.chooseForMember(in: "node-1", named: nil).cluster == "a1")
+        _ = try refusal { try shared.chooseForMember(in: "node-1", named: nil, of: "b") }
+        _ = try refusal { try shared.chooseForCluster(named: "empty", of: "a") }
+        let unknown = try refusal { try shared.chooseForCluster(named: nil, of: "c") }
+        #expect(unknown.reason == "it has no backup of cluster 'c', only of a1, b2")
+    }
+
+    @Test func `another cluster's backup is never the alternative`() throws {
+        #expect(try shared.chooseForCluster(named: "old").alternative.contains("'same'"))
+        let catalog = BackupCatalog(
+            harm(backup("only", 1), .fileMissing, at: [2]) + backup("x", 2, of: [4], cluster: "d"))
+        let reason = try refusal { try catalog.chooseForCluster(named: "only") }.reason
+        #expect(reason.hasSuffix("there is no other complete backup"))
+    }
+
+    @Test func `another cluster does not hide that a member has missed the last backup`() throws {
+        var last = backup("last", 2, of: [1, 2])
+        for index in last.indices { last[index].note?.cut = 7 }
+        let catalog = BackupCatalog(backup("old", 1) + last + backup("x", 3, of: [4], cluster: "d"))
+        let reason = try refusal { try catalog.chooseForMember(in: "node-3", named: nil) }.reason
+        #expect(reason.contains("was made without node 3"))
+    }
+
+    @Test func `pruning spares a backup that is being read`() {
+        let catalog = BackupCatalog(backup("a", 1) + backup("b", 2) + backup("c", 3))
+        #expect(catalog.obsoleteParts(keeping: 1, of: "c", sparing: ["a"]) == backup("b", 2))
+    }
+
+    @Test func `a listing that overlaps a commit is repeated, and a lasting defect is not hidden`()
+    {
+        let (whole, torn) = (BackupCatalog(backup("a", 1)), BackupCatalog([backup("a", 1)[2]]))
+        var readings = [torn, whole]
+        #expect(BackupCatalog.settled { (readings.removeFirst(), true) } == whole)
+        readings = [torn, torn]
+        #expect(BackupCatalog.settled { (readings.removeFirst(), true) } == torn)
+    }
+
+    @Test func `all keys that were left out are counted, and the list is bounded`() {
+        var keys = LeftOutKeys()
+        for _ in 0..<100 {
+            keys.add([UInt8](repeating: 0x61, count: 1 << 16), database: 3, reason: "full")
+        }
+        #expect(keys.count == 100 && keys.json.elements.count == 15)
+        #expect(keys.summary?.hasPrefix("100 keys were left out") == true)
+    }
+
     @Test func `a released note is read, and parts survive JSON`() {
         let note = BackupNote(
             #"{"version":1,"name":"x","cluster":"c","node":2,"epoch":3,"members":[1,2,3]}"#)

@@ -10,14 +10,14 @@ import Testing
     private let sink = MemorySink()
 
     private func ask(
-        _ method: String, _ body: String = ""
+        _ method: String, _ body: String = "", query: String = ""
     ) throws -> (status: Int, answer: JSON) {
         let router = AdminRouter(
             backend: FixedBackend(), configuration: ConfigurationStore(Configuration()),
             log: Log(sink: sink))
         let response = router.respond(
             to: HTTPRequest(
-                method: method, target: Array("/v1/backup".utf8),
+                method: method, target: Array("/v1/backup\(query)".utf8),
                 headers: [(name: "Content-Type", value: "application/json")],
                 body: Array(body.utf8)))
         return (response.status, try JSON(parsing: response.body))
@@ -31,6 +31,13 @@ import Testing
         ]
         #expect(try ask("GET") == (200, expected))
         #expect(try ask("DELETE", "{}") == (200, expected))
+    }
+
+    @Test(arguments: ["GET", "DELETE"]) func `a request can name one operation`(method: String)
+        throws
+    {
+        #expect(try ask(method, "{}", query: "?operation=7").answer["operation"] == 7)
+        #expect(try ask(method, "{}", query: "?operation=x").status == 400)
     }
 
     @Test(

@@ -7,8 +7,8 @@ import Testing
 
 @Suite struct BackupTests {
     private static let status = """
-        {"cluster":{"moving":false},"members":[{"number":1,"self":true,"admin_address":"x:1",\
-        "liveness":"alive"},{"number":3,"admin_address":"x:3","liveness":"lost"}]}
+        {"cluster":{"id":"c","moving":false},"members":[{"number":1,"self":true,\
+        "admin_address":"x:1","liveness":"alive"},{"number":3,"admin_address":"x:3","liveness":"lost"}]}
         """
 
     private static func report(_ state: String, epoch: Int = 9, reason: String = "null") -> String {
@@ -90,6 +90,8 @@ import Testing
 
     @Test func `the folder of a member that has left is listed and checked by another`() {
         let list = """
+            Backups of this cluster (c):
+
             backup  node     size  files
             monday     1  4.0 MiB      5
             monday     2  4.0 MiB      5
@@ -99,12 +101,17 @@ import Testing
         let listed = run("--list", "/b", replies: [Self.status, done, done])
         #expect(listed.outcome.output == list)
         let checked = run("--check", "/b", replies: [Self.status] + repeatElement(done, count: 6))
-        #expect(checked.outcome.output == "All files of monday passed verification.\n")
+        #expect(
+            checked.outcome.output
+                == "All files of monday passed verification.\nIt is a backup of this cluster (c).\n"
+        )
         #expect(checked.requests[3].hasSuffix(#""/b","node":1,"number":3,"check":true}"#))
         #expect(checked.requests[5].hasSuffix(#""/b","node":2,"number":3,"check":true}"#))
         let json = run("--list", "/b", "--json", replies: [Self.status, done, done])
-        let sets = #""sets":[{"name":"monday","members":[1,2],"defect":null,"time":7}]"#
-        #expect(json.outcome.output == #"{"nodes":["# + done + "]," + sets + "}\n")
+        let sets =
+            #""sets":[{"name":"monday","members":[1,2],"defect":null,"time":7,"cluster":"c"}]"#
+        #expect(
+            json.outcome.output == #"{"nodes":["# + done + "]," + sets + #","cluster":"c"}"# + "\n")
     }
 
     @Test func `a check fails if nobody can read a member's folder`() {
@@ -142,6 +149,7 @@ import Testing
     @Test(arguments: [
         [], ["relative"], ["/a", "/b"], ["--keep", "0", "/a"], ["--keep"], ["--list"],
         ["--list", "--check", "/a"], ["--stop", "/a"], ["--list", "--keep", "3", "/a"], ["--all"],
+        ["--cluster", "c", "/a"],
     ])
     func `what makes no sense is wrong usage, and nobody is asked`(_ words: [String]) {
         let outcome = Program.run(["--admin", "127.0.0.1:1", "backup"] + words, password: nil)

@@ -16,7 +16,15 @@ from pathlib import Path
 
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
-from releases.nodes import HOST, Connection, Nodes, form_cluster, wait_for, wait_until_healthy
+from releases.nodes import (
+    HOST,
+    Connection,
+    Node,
+    Nodes,
+    form_cluster,
+    wait_for,
+    wait_until_healthy,
+)
 
 from . import bank, stores
 
@@ -24,6 +32,7 @@ BINARIES = Path(os.environ["BINARIES"])
 WEED = os.environ.get("WEED")
 BUCKET = "backups"
 soak_only = unittest.skipUnless(WEED, "needs --soak")
+moto_only = unittest.skipIf(WEED, "needs features of moto")
 
 
 def fill(node, count):
@@ -32,6 +41,12 @@ def fill(node, count):
     for key, value in values.items():
         node.call("SET", key, value)
     return values
+
+
+def fill_list(node: Node, key: str, megabytes: int) -> None:
+    draw = random.Random(key)
+    for _ in range(megabytes):
+        node.call("RPUSH", key, *(draw.randbytes(10_000) for _ in range(100)))
 
 
 class Backups(unittest.TestCase):
@@ -309,6 +324,169 @@ class Backups(unittest.TestCase):
             node.kill()
         self.expect_values(self.restored(), {"k": b"late"})
 
+    def test_a_failed_restore_leaves_the_live_keys(self) -> None:
+        [node] = self.cluster(1)
+        fill_list(node, "list", 14)
+        names = [f"small:{number}" for number in range(600)]
+        node.call("MSET", *(word for name in names for word in (name, "old")))
+        node.martletctl("backup", self.url)
+        node.call("MSET", *(word for name in names for word in (name, "live")))
+        length = node.call("RPUSH", "list", "live")
+        node.call("EXPIRE", "list", 5000)
+
+        def expect_intact_list(*words: str) -> None:
+            for word in words:
+                self.expect_failure(word, node, "restore", self.url, "--all", "--replace")
+            self.assertEqual(node.call("LLEN", "list"), length)
+            self.assertGreater(node.call("TTL", "list"), 4000)
+
+        # Opening the backup reads only the ends of an SST file.
+        folder = f"{self.folder.name}/node-1"
+        manifest = self.s3.get_object(Bucket=BUCKET, Key=f"{folder}/manifests/1")["Body"].read()
+        files = json.loads(manifest.split(b"\n", 1)[1])["files"]
+        largest = max(files, key=lambda file: file["size"])
+        chunk = f"{folder}/chunks/{largest['chunks'][-2]}"
+        intact = self.s3.get_object(Bucket=BUCKET, Key=chunk)["Body"].read()
+        self.s3.put_object(Bucket=BUCKET, Key=chunk, Body=bytes([intact[0] ^ 1]) + intact[1:])
+        expect_intact_list("is corrupt")
+        self.s3.put_object(Bucket=BUCKET, Key=chunk, Body=intact)
+        self.proxy.fault = lambda _, __, path: "403" if chunk in path else None
+        expect_intact_list("GET failed")
+        self.assertEqual(set(node.call("MGET", *names)), {b"live"})
+        self.proxy.fault = lambda *_: None
+        node.martletctl("keyspace", "set", "list", "size-max=5mb")
+        expect_intact_list("size-max")
+        node.martletctl("keyspace", "set", "list", "size-max=none")
+        node.martletctl("restore", self.url, "--all", "--replace")
+        self.assertEqual((node.call("LLEN", "list"), node.call("TTL", "list")), (length - 1, -1))
+
+    def test_rejected_keys_are_left_out_and_listed(self) -> None:
+        [node] = self.cluster(1)
+        values = fill(node, 20)
+        node.call("MSET", "quota:a", bytes(5000), "quota:b", bytes(5000), "quota:fits", "1")
+        fill_list(node, "quota:list", 2)
+        node.martletctl("backup", self.url)
+        node.call("DEL", *node.call("KEYS", "*"))
+        node.martletctl("keyspace", "set", "quota:", "size-max=4kb")
+        output = node.martletctl("restore", self.url, "--all", status=1)
+        self.expect_values(node, values | {"quota:fits": b"1", "quota:list": None})
+        listed = sorted(re.findall(r"database 0, key '(.*)': .*size-max", output))
+        self.assertEqual(listed, ["quota:a", "quota:b", "quota:list"])
+        self.assertEqual(node.get("/v1/backup")["keys_left_out"], 3)
+
+    def test_a_new_cluster_is_not_mistaken_for_the_old_one(self) -> None:
+        self.url = str(self.folder / "backups")
+        [old] = self.cluster(1)
+        values = fill(old, 5)
+        old.martletctl("backup", self.url, "--name", "last")
+        old_id = old.get("/v1/status")["cluster"]["id"]
+        old.kill()
+        schedule = {"backup-destination": self.url, "backup-period": 1, "backup-keep": 1}
+        [new] = self.cluster(1, schedule | {"restore": self.url, "restore-keys": "no"})
+        wait_for("the schedule", lambda: "a scheduled backup is" in new.log)
+        output = new.martletctl("restore", self.url, "--all")
+        self.expect_values(new, values)
+        self.assertIn(f"another cluster ({old_id})", output)
+
+        new.call("DEL", "key:0")
+        wait_for("backups and pruning", lambda: new.log.count("backup is complete") > 1)
+        new_id = new.get("/v1/status")["cluster"]["id"]
+        self.assertEqual({each["cluster"] for each in self.sets(new)}, {old_id, new_id})
+        self.assertIn(f"this cluster ({new_id})", new.martletctl("backup", "--list", self.url))
+        self.expect_failure("backups of 2 clusters", new, "restore", self.url, "--all")
+        self.expect_refusal("backups of 2 clusters")
+        new.martletctl("restore", self.url, "--all", "--cluster", old_id[:8])
+        self.expect_values(new, values)
+        [third] = self.cluster(1, {"restore": self.url, "restore-cluster": old_id})
+        self.expect_values(third, values)
+
+    def test_listing_and_restoring_run_beside_a_scheduled_backup(self) -> None:
+        [node] = self.cluster(1)
+        node.call("SET", "key", "value")
+        node.martletctl("backup", self.url, "--name", "first")
+        node.call("DEL", "key")
+        held, met = {("PUT", "/manifests/")}, set[tuple[str, str]]()
+
+        def hold(_: int, method: str, path: str) -> str | None:
+            found = {(verb, part) for verb, part in set(held) if method == verb and part in path}
+            met.update(found)
+            return "503" if found else None
+
+        self.proxy.fault = hold
+        node.call("CONFIG", "SET", "backup-destination", self.url, "backup-keep", 1,
+                  "backup-period", 1)
+        wait_for("the upload to stall", lambda: met)
+        self.assertIn("first", node.martletctl("backup", "--list", self.url))
+        node.martletctl("backup", "--check", self.url)
+
+        # The backup ends during the restore, and must not prune what that reads.
+        held.add(("GET", "/chunks/"))
+        with ThreadPoolExecutor(1) as pool:
+            restore = pool.submit(node.martletctl, "restore", self.url, "--all")
+            wait_for("the restore to stall", lambda: ("GET", "/chunks/") in met or restore.done())
+            held.remove(("PUT", "/manifests/"))
+            wait_for("the backup", lambda: "a scheduled backup is complete" in node.log)
+            self.assertEqual(self.sets(node)[0]["name"], "first")
+            held.clear()
+            self.assertIn("Restored 1 key", restore.result())
+
+    @moto_only
+    def test_archived_chunks_are_not_relied_on(self) -> None:
+        [node] = self.cluster(1)
+        node.martletctl("backup", self.url, "--name", "early")
+        values = fill(node, 20)
+        node.martletctl("backup", self.url, "--name", "full")
+        chunk = self.chunks()[0]
+
+        def move(key: str, storage_class: str) -> None:
+            body = self.s3.get_object(Bucket=BUCKET, Key=key)["Body"].read()
+            self.s3.put_object(Bucket=BUCKET, Key=key, Body=body, StorageClass=storage_class)
+
+        for storage_class in ["GLACIER", "DEEP_ARCHIVE", "INTELLIGENT_TIERING"]:
+            move(chunk, storage_class)
+            self.proxy.archived.add(f"/{BUCKET}/{chunk}")
+            if storage_class == "GLACIER":
+                node.martletctl("backup", "--prune", self.url, "--keep", 1)
+                self.assertEqual([each["name"] for each in self.sets(node)], ["early", "full"])
+                self.expect_failure("is archived", node, "restore", self.url, "--all")
+            self.assertIn("is archived", self.sets(node)[-1]["defect"])
+            output = node.martletctl("backup", self.url, "--name", storage_class, "--keep", 1)
+            self.assertIn("1 archived chunk", output)
+            node.martletctl("backup", "--check", self.url)
+        for storage_class in ["GLACIER_IR", "INTELLIGENT_TIERING"]:
+            move(chunk, storage_class)
+            node.martletctl("backup", self.url, "--name", f"readable-{storage_class}")
+        self.assertEqual(self.proxy.stored[f"/{BUCKET}/{chunk}"], 4)
+        for kind in ["manifests", "complete"]:
+            self.proxy.archived.add(f"/{BUCKET}/{self.folder.name}/node-1/{kind}/7")
+        node.martletctl("backup", self.url, "--name", "last", "--keep", 1)
+        self.assertEqual([each["name"] for each in self.sets(node)], ["last"])
+        self.expect_values(self.restored(), values)
+
+    @moto_only
+    def test_listings_continue_after_any_key(self) -> None:
+        [node] = self.cluster(1)
+        node.martletctl("backup", self.url)
+        # Each ends a page, and sorts before the member's folder.
+        for name in [" a", "%2B", "a b", "a&b=c", "a*~", "a+b", "a+b/c", "aé"]:
+            self.s3.put_object(Bucket=BUCKET, Key=f"{self.folder.name}/{name}", Body=b"x")
+        self.proxy.page_size = 1
+        self.assertEqual([each["defect"] for each in self.sets(node)], [None])
+        self.assertIn("start-after", " ".join(self.proxy.queries))
+
+    @moto_only
+    def test_a_bucket_with_object_lock_takes_backups_and_frees_nothing(self) -> None:
+        self.s3.create_bucket(Bucket="locked", ObjectLockEnabledForBucket=True)
+        self.s3.put_object_lock_configuration(Bucket="locked", ObjectLockConfiguration={
+            "ObjectLockEnabled": "Enabled",
+            "Rule": {"DefaultRetention": {"Mode": "COMPLIANCE", "Days": 1}}})
+        [node] = self.cluster(1)
+        for url in [self.url, "s3://locked/prefix"]:
+            node.martletctl("backup", url, "--name", "first")
+            output = node.martletctl("backup", url, "--keep", 1)
+            self.assertEqual("noncurrent versions" in output, url != self.url, output)
+            node.martletctl("backup", "--check", url)
+
     @soak_only
     def test_restored_members_go_on_without_one_that_was_down(self) -> None:
         nodes = self.cluster(3)
@@ -345,6 +523,22 @@ class Backups(unittest.TestCase):
         self.assertEqual(other.call("LLEN", "list"), 50_000)
 
     @soak_only
+    def test_a_very_large_key_is_replaced_whole_or_not_at_all(self) -> None:
+        [node] = self.cluster(1)
+        fill_list(node, "list", 80)
+        node.martletctl("backup", self.url)
+        node.call("LTRIM", "list", 0, 0)
+        node.martletctl("keyspace", "set", "list", "size-max=40mb")
+        self.expect_failure("do not fit", node, "restore", self.url, "--all", "--replace")
+        self.assertEqual(node.call("LLEN", "list"), 1)
+        node.martletctl("keyspace", "set", "list", "size-max=none")
+        order = {"directory": self.url, "step": "restore", "replace": True}
+        node.post("/v1/backup", order)
+        wait_for("the first part", lambda: node.call("LLEN", "list") > 1)
+        node.martletctl("backup", "--stop")
+        wait_for("the restore to end", lambda: node.get("/v1/backup")["state"] != "copying")
+        self.assertEqual(node.call("LLEN", "list"), 8000)
+
     def test_a_wrong_key_is_refused(self):
         [node] = self.cluster(1)
         node.martletctl("backup", self.url)
