@@ -79,9 +79,10 @@ public struct ChunkedFolder {
                 )
             }
             let marker = markers[String(number)]
+            let uploaded = contents == .archived ? marker?.uploaded ?? "" : ""
             var part = BackupPart(
                 folder: name, number: number,
-                time: manifest?.time ?? (contents == .archived ? marker?.time : nil) ?? .max,
+                time: manifest?.time ?? BackupTime.seconds(in: String(uploaded.prefix(19))) ?? .max,
                 note: manifest?.note, files: manifest?.files.count ?? 0, bytes: manifest?.size ?? 0,
                 damage: damage)
             part.isPending = marker == nil

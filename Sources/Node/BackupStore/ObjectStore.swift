@@ -39,8 +39,8 @@ public struct ObjectEntry: Sendable {
     }
 
     let size: Int
-    /// Of its upload, in seconds since 1970.
-    var time: Int?
+    /// The time of its upload in ISO 8601, which few callers need.
+    var uploaded = ""
     var tier = Tier.instant
 }
 

@@ -1,5 +1,3 @@
-internal import MartletBackups
-
 /// One response to ListObjectsV2.
 struct S3Page {
     /// The storage classes whose objects can always be read at once.
@@ -45,7 +43,7 @@ struct S3Page {
         let storageClass = fields["StorageClass"] ?? ""
         return ObjectEntry(
             size: fields["Size"].flatMap { Int($0) } ?? 0,
-            time: fields["LastModified"].flatMap { BackupTime.seconds(in: String($0.prefix(19))) },
+            uploaded: fields["LastModified"] ?? "",
             tier: instantClasses.contains(storageClass)
                 ? .instant : archiveClasses.contains(storageClass) ? .archive : .unknown)
     }
