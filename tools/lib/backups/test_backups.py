@@ -407,11 +407,13 @@ class Backups(unittest.TestCase):
         node.call("DEL", "key")
         held, met = {("PUT", "/manifests/")}, set[tuple[str, str]]()
 
-        def hold(_: int, method: str, path: str) -> str | None:
+        def hold(_: int, method: str, path: str) -> None:
             found = {(verb, part) for verb, part in set(held) if method == verb and part in path}
             met.update(found)
-            return "503" if found else None
+            while found & held:
+                time.sleep(0.01)
 
+        self.addCleanup(held.clear)
         self.proxy.fault = hold
         node.call("CONFIG", "SET", "backup-destination", self.url, "backup-keep", 1,
                   "backup-period", 1)
