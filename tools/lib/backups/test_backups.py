@@ -370,7 +370,7 @@ class Backups(unittest.TestCase):
         node.martletctl("keyspace", "set", "quota:", "size-max=4kb")
         output = node.martletctl("restore", self.url, "--all", status=1)
         self.expect_values(node, values | {"quota:fits": b"1", "quota:list": None})
-        listed = sorted(re.findall(r"database 0, key '(.*)': .*size-max", output))
+        listed = sorted(re.findall(r"\n  database 0, key '(.*?)': .*size-max", output))
         self.assertEqual(listed, ["quota:a", "quota:b", "quota:list"])
         self.assertEqual(node.get("/v1/backup")["keys_left_out"], 3)
 

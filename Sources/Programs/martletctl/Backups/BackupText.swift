@@ -64,12 +64,13 @@ enum BackupText {
         id == own ? "this cluster (\(id))" : "another cluster (\(id))"
     }
 
-    /// The lines that follow the error of a restore.
+    /// A line for each key that a restore has left out, each after a newline.
     static func leftOut(in report: JSON) -> String {
         let entries = report["left_out"]?.elements ?? []
-        let lines = entries.map { entry in
-            "\n  database \(entry["database"]?.integer ?? 0), key "
-                + "'\(entry["key"]?.string?.printable ?? "")': \(entry["reason"]?.string ?? "")"
+        let lines = entries.map { entry -> String in
+            let key = (entry["key"]?.string ?? "").printable
+            let reason = (entry["reason"]?.string ?? "").printable
+            return "\n  database \(entry["database"]?.integer ?? 0), key '\(key)': \(reason)"
         }
         let unlisted = (report["keys_left_out"]?.integer ?? 0) - entries.count
         guard !lines.isEmpty else { return "" }

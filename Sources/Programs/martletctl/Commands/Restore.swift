@@ -35,15 +35,17 @@ extension Subcommand {
                 guard let report = run.restore(order) else {
                     throw BackupRun.Failure("the node is no member")
                 }
-                let summary = restoreSummary(report, own: members.cluster)
+                let summary =
+                    restoreSummary(report, own: members.cluster) + BackupText.leftOut(in: report)
+                let output = (invocation.wantsJSON ? report.text : summary) + "\n"
                 guard report["state"] == "done" else {
+                    // An error is one line, so what was done and left out goes to the output.
+                    if report["keys_restored"] != nil { CommandLineTool.write(output) }
                     let reason = report["reason"]?.string ?? "not finished"
                     throw BackupRun.Failure(
-                        "the restore has failed: node \(report["node"]?.integer ?? 0): \(reason)"
-                            + (report["keys_restored"] == nil ? "" : "\n" + summary)
-                            + BackupText.leftOut(in: report))
+                        "the restore has failed: node \(report["node"]?.integer ?? 0): \(reason)")
                 }
-                return (invocation.wantsJSON ? report.text : summary) + "\n"
+                return output
             }
         })
 
