@@ -28,6 +28,16 @@ public enum FollowingSpecs {
                     complexity: "Depends on the command",
                     summary: "Run a follower's FUNCTION command", run: .sessionAlone),
                 CommandSpec(
+                    "dfollow|exclude", arity: 4, group: .martlet, since: "0.3.0",
+                    flags: [.noscript, .noMulti], categories: [.slow, .dangerous],
+                    complexity: "O(1)", summary: "Record which keys the follower leaves out",
+                    run: .sessionAlone),
+                CommandSpec(
+                    "dfollow|exclusions", arity: 2, group: .martlet, since: "0.3.0",
+                    flags: [.noscript, .noMulti], categories: [.slow, .connection],
+                    complexity: "O(1)", summary: "Show which keys the last follower has left out",
+                    run: .sessionAlone),
+                CommandSpec(
                     "dfollow|help", arity: 2, group: .martlet, since: "0.3.0",
                     flags: [.loading, .stale], categories: [.slow], complexity: "O(1)",
                     summary: "Show helpful text about the different subcommands",
@@ -49,6 +59,10 @@ public enum FollowingSpecs {
             Accept all writers again, and resume expiry.
         FUNCTION <id> <subcommand> [<arg> ...]
             Run a FUNCTION command on behalf of the follower.
+        EXCLUDE <id> <patterns>
+            Record which keys the follower leaves out.
+        EXCLUSIONS
+            Show which keys the last follower has left out.
         """
 }
 
@@ -57,4 +71,6 @@ extension CommandID {
     public static let followStart = CommandID(named: "dfollow|start")
     public static let followStop = CommandID(named: "dfollow|stop")
     public static let followFunction = CommandID(named: "dfollow|function")
+    public static let followExclude = CommandID(named: "dfollow|exclude")
+    public static let followExclusions = CommandID(named: "dfollow|exclusions")
 }

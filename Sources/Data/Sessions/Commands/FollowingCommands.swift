@@ -12,11 +12,15 @@ struct FollowingCommands: CommandHandler {
 
     /// Of a source's name and of a checkpoint.
     private static let nameSizeMax = 1024
+    /// In the system database. On disk.
+    private static let exclusionsKey = Array("follower:exclusions".utf8)
 
     static let handlers: Handlers = [
         .followStart: { $0.change($1[2], by: TopologyChange.startFollowing) },
         .followStop: { $0.stop($1) },
         .followFunction: { group, words in group.attempt(words, group.changeFunctions) },
+        .followExclude: { group, words in group.attempt(words, group.exclude) },
+        .followExclusions: { group, _ in group.submitOnExclusions(.get) },
         .dynamoApply: { group, words in group.attempt(words, group.apply) },
     ]
 
@@ -63,6 +67,17 @@ struct FollowingCommands: CommandHandler {
             throw Refusal("expected LOAD, DELETE, FLUSH or RESTORE")
         }
         SessionCommands.carryOut(id, arguments, for: session)
+    }
+
+    /// The record outlasts the migration, so that a mirror spares the keys that were left behind.
+    private func exclude(_ words: [[UInt8]]) throws(Refusal) {
+        try requireFollower(words[2])
+        submitOnExclusions(.set(words[3]))
+    }
+
+    private func submitOnExclusions(_ operation: Operation) {
+        let request = KeyRequest(key: Self.exclusionsKey, operation: operation, database: .system)
+        session.submit(request, deferReply())
     }
 
     private func requireFollower(_ id: [UInt8]) throws(Refusal) {

@@ -19,6 +19,8 @@ extension Evaluator {
     }
 
     /// Notes the use of the key, and refuses a write that adds data to a full bound.
+    ///
+    /// A follower's writes are replication, and no eviction would make room for them.
     @inline(never)
     static func applyBound(
         to evaluation: Evaluation, of request: Request, on object: borrowing Object,
@@ -27,7 +29,7 @@ extension Evaluator {
         if case .reply(_, isFound: false) = evaluation { return evaluation }
         guard let bound = context.bounds.index(of: request.key) else { return evaluation }
         let isTooLarge = request.operation.payloadSize > context.bounds.all[bound].bound.sizeMax
-        if context.bounds.all[bound].isFull || isTooLarge,
+        if context.bounds.all[bound].isFull || isTooLarge, !context.routing.isFollowing,
             case .write(_, let mutation) = evaluation,
             adds(mutation, of: request.operation, to: object, nowMs: context.ttlClockMs)
         {
