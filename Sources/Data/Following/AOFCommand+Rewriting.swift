@@ -1,5 +1,7 @@
+internal import MartletCommands
 internal import MartletEssentials
 public import MartletRDB
+internal import MartletRESP
 
 /// Turns the commands that Redis logs and propagates into ones that a cluster takes from a client.
 extension AOFCommand {
@@ -37,6 +39,36 @@ extension AOFCommand {
         let keyless = ["swapdb", "cluster", "trimslots", "eval", "evalsha", "function"]
         guard !keyless.contains(name) else { return [] }
         return Array(arguments.dropFirst(name == "pfdebug" ? 2 : 1).prefix(1))
+    }
+
+    /// The slots of Redis' `TRIMSLOTS RANGES count first last ...` or Valkey's `CLUSTER FLUSHSLOT`.
+    var droppedSlots: KeySelection.Slots? {
+        let bounds: [Int64?]
+        if name == "cluster", keyword(at: 1) == "flushslot" {
+            bounds = [integer(at: 2), integer(at: 2)]
+        } else if name == "trimslots", keyword(at: 1) == "ranges" {
+            bounds = arguments.indices.dropFirst(3).map(integer(at:))
+        } else {
+            return nil
+        }
+        let slots = bounds.compactMap { $0.map(Int.init) }.filter(KeySelection.allSlots[0].contains)
+        guard slots.count == bounds.count, slots.count.isMultiple(of: 2) else { return nil }
+        let pairs = stride(from: 0, to: slots.count, by: 2).map { (slots[$0], slots[$0 + 1]) }
+        return pairs.allSatisfy { $0 <= $1 } ? pairs.map { $0...$1 } : nil
+    }
+
+    /// The keys that it reads or writes. Empty if its effect is not confined to the keys that it
+    /// names, and nil if Martlet does not know which arguments are keys.
+    public var knownKeys: [[UInt8]]? {
+        guard !isTooLarge || splitting?.start == 2, !presumedKeys.isEmpty else { return [] }
+        let list = ArgumentList(arguments)
+        return CommandUse(in: list)?.keys(in: list).map { arguments[$0.index] }
+    }
+
+    /// Each of the names in every database that the command uses.
+    public func locate(_ names: [[UInt8]]) -> [SourceKey] {
+        let databases = [database] + (destinationDatabase.map { [$0] } ?? [])
+        return databases.flatMap { database in names.map { SourceKey($0, in: database) } }
     }
 
     /// How the keys begin that a `SORT` reads through `BY` and `GET`.

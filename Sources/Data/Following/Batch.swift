@@ -14,6 +14,8 @@ public struct Batch: Sendable, Equatable {
         public let endOffset: Int
         /// Whether the source has shown the state after it, so that a batch should end here.
         public let isBoundary: Bool
+        /// Whether it is the source's own command, rather than a part of a value that is copied.
+        public var isReplayed = false
 
         public init(
             _ words: [[UInt8]] = [], in database: UInt64 = 0, then position: Checkpoint.Position,

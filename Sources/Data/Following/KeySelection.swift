@@ -27,6 +27,8 @@ public struct KeySelection: Sendable {
     /// that are not. They are copied when the slot map has changed.
     public func owns(_ key: [UInt8]) -> Bool { isOwned?[Int(slot(of: key))] ?? true }
 
+    func ownsAny(of slots: ClosedRange<Int>) -> Bool { isOwned?[slots].contains(true) ?? true }
+
     public func excludes(_ key: [UInt8]) -> Bool { exclusions.contains { $0.matches(key) } }
 
     func mayExcludeKey(withPrefix prefix: ArraySlice<UInt8>) -> Bool {

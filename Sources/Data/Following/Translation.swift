@@ -17,8 +17,11 @@ public enum Translation: Sendable, Equatable {
     case write([Words])
     /// Nil for all databases.
     case flush(database: UInt64?)
+    /// The source has dropped all keys of these slots.
+    case trim(KeySelection.Slots)
     /// The arguments of an idempotent `FUNCTION` command.
     case function(Words)
+    /// The command cannot be replayed, so its effect has to be copied: see `StaleKeys`.
     case refused(reason: String, key: [UInt8]?)
 
     /// - Parameter arrivalMs: when the follower received it. Redis 6.2 sends relative TTLs.
@@ -28,6 +31,12 @@ public enum Translation: Sendable, Equatable {
         case "publish", "spublish": self = .message
         case "flushall": self = .flush(database: nil)
         case "flushdb": self = .flush(database: command.database)
+        // The progress of an atomic slot migration. The slot map shows its result.
+        case "cluster" where command.keyword(at: 1) == "syncslots": self = .nothing
+        case "trimslots" where command.droppedSlots != nil,
+            "cluster" where command.droppedSlots != nil:
+            let slots = command.droppedSlots ?? []
+            self = slots.contains(where: selection.ownsAny) ? .trim(slots) : .nothing
         case "function" where !command.isTooLarge: self = .function(command.idempotentFunction)
         default: self.init(onKeys: command, arrivalMs: arrivalMs, selection)
         }

@@ -12,22 +12,16 @@ struct LargeKey {
     var hasChanged = false
 }
 
-/// Reads one collection in parts, with scans and ranges.
-struct CollectionReader {
-    private static let partSize = 1 << 20
-    private static let partCountMax = 1000
-
-    let client: Martlet
-    let key: Key
-
+extension Martlet {
     /// Nil if the key is not a collection, or no longer exists.
-    func read() async throws -> LargeKey? {
-        try await client.insist {
+    func readCollection(_ key: Key) async throws -> LargeKey? {
+        try await insist {
             var found: LargeKey?
             var isComplete = false
             do {
-                try await client.watch(key, attemptsMax: 1) { watching, _ in
-                    (found, isComplete) = try await Self(client: watching, key: key).readParts()
+                try await watch(key, attemptsMax: 1) { watching, _ in
+                    (found, isComplete) = try await CollectionReader(client: watching, key: key)
+                        .readKey()
                 }
             } catch let error as ClientError where error.code == .conflict {
                 found?.hasChanged = true
@@ -41,15 +35,26 @@ struct CollectionReader {
             return found
         }
     }
+}
 
-    private func readParts() async throws -> (LargeKey?, isComplete: Bool) {
-        var found = LargeKey(name: key.bytes)
-        let value = found.value
-        switch try await call(["TYPE", key]).text {
+/// Reads one collection of a cluster or of a Redis in parts, with scans and ranges.
+struct CollectionReader {
+    let key: Key
+    var partSize = 1 << 20
+    var partCountMax = 1000
+    /// Redis' scans can. Martlet's cursor is a position among the hashes of the names.
+    var repeatsElements = false
+    let call: ([any StoredValue]) async throws -> Response
+
+    /// It has no parts unless the type is that of a collection.
+    func readValue(ofType type: String?) async throws -> SpooledValue {
+        let value = SpooledValue()
+        switch type {
         case "hash": try await scanFields { try value.append(.hash($0)) }
-        case "set": try await scan("SSCAN") { try value.append(.set($0.map { try $0.bytes })) }
+        case "set":
+            try await scan("SSCAN", stride: 1) { try value.append(.set($0.map { try $0.bytes })) }
         case "zset":
-            try await scan("ZSCAN") { items in
+            try await scan("ZSCAN", stride: 2) { items in
                 let members = try items.pairs.map {
                     try ScoredMember(member: $0.bytes, score: $1.score)
                 }
@@ -57,16 +62,18 @@ struct CollectionReader {
             }
         case "list": try await readList(into: value)
         case "stream": try await readStream(into: value)
-        default: return (nil, true)
+        default: break
         }
-        let expiryMs = try await call(["PEXPIRETIME", key]).number
-        guard expiryMs != -2, let last = value.last else { return (nil, true) }
-        found.deadlineMs = UInt64(exactly: expiryMs)
-        return (found, try await call([last.lengthCommand, key]).number == value.length)
+        return value
     }
 
-    private func call(_ words: [any StoredValue]) async throws -> Response {
-        try await client.insist { try await client.command(words: words, on: key, isRead: true) }
+    fileprivate func readKey() async throws -> (LargeKey?, isComplete: Bool) {
+        let value = try await readValue(ofType: call(["TYPE", key]).text)
+        guard let last = value.last else { return (nil, true) }
+        let expiryMs = try await call(["PEXPIRETIME", key]).number
+        guard expiryMs != -2 else { return (nil, true) }
+        let found = LargeKey(name: key.bytes, value: value, deadlineMs: UInt64(exactly: expiryMs))
+        return (found, try await call([last.lengthCommand, key]).number == value.length)
     }
 
     /// Sends `request` until `take` returns false, with counts that make replies of `partSize`.
@@ -84,25 +91,35 @@ struct CollectionReader {
                 continue
             }
             guard try await take(response) else { return }
-            let fitting = count * Self.partSize / max(response.size, 1)
-            count = max(1, min(fitting, 4 * count, Self.partCountMax))
+            let fitting = count * partSize / max(response.size, 1)
+            count = max(1, min(fitting, 4 * count, partCountMax))
         }
     }
 
-    /// The cursor is a position among the hashes of the names, so no element is returned twice.
-    private func scan(_ command: String, take: ([Response]) async throws -> Void) async throws {
-        var cursor = DatabaseReader.firstCursor
+    /// Passes each element once.
+    ///
+    /// - Parameter stride: the items of one element, of which the first is its name.
+    private func scan(_ command: String, stride: Int, take: ([Response]) async throws -> Void)
+        async throws
+    {
+        var (cursor, seen) = (DatabaseReader.firstCursor, Set<Response>())
         try await paginate {
             [command, key, cursor, "COUNT", $0]
         } take: { response in
-            if case let items = try response.item(1).list, !items.isEmpty { try await take(items) }
+            var items = try response.item(1).list
+            if repeatsElements {
+                items = Swift.stride(from: 0, to: items.count, by: stride).flatMap {
+                    seen.insert(items[$0]).inserted ? items[$0...].prefix(stride) : []
+                }
+            }
+            if !items.isEmpty { try await take(items) }
             cursor = try response.item(0).bytes
             return cursor != DatabaseReader.firstCursor
         }
     }
 
     func scanFields(take: ([HashField]) async throws -> Void) async throws {
-        try await scan("HSCAN") { items in
+        try await scan("HSCAN", stride: 2) { items in
             let pairs = try items.pairs.map { try (name: $0.bytes, value: $1.bytes) }
             let head: [any StoredValue] = ["HPEXPIRETIME", key, "FIELDS", pairs.count]
             let times = try await call(head + pairs.map { $0.name }).list.map { try $0.number }
@@ -132,7 +149,7 @@ struct CollectionReader {
         let info = try await call(["XINFO", "STREAM", key, "FULL", "COUNT", 1])
         var metadata = try StreamMetadata(
             lastID: info.field("last-generated-id").streamID,
-            maxDeletedID: info.field("max-deleted-entry-id").streamID)
+            maxDeletedID: info.optionalField("max-deleted-entry-id")?.streamID ?? .zero)
         var groups: [StreamValue.Group] = []
         for group in try info.field("groups").list {
             groups.append(try await readGroup(group, upTo: metadata.lastID))
@@ -146,14 +163,16 @@ struct CollectionReader {
             }
             try value.append(.stream(StreamValue(entries: entries)))
         }
-        metadata.entriesAdded = max(try info.field("entries-added").number, Int64(value.length))
+        // Redis 6.2 lacks the counters.
+        let added = try info.optionalField("entries-added")?.number ?? 0
+        metadata.entriesAdded = max(added, Int64(value.length))
         try value.append(.stream(StreamValue(metadata: metadata, groups: groups)))
     }
 
     private func readGroup(_ info: Response, upTo lastID: StreamID) async throws
         -> StreamValue.Group
     {
-        let read = try info.field("entries-read")
+        let read = info.optionalField("entries-read") ?? .null
         let state = try StreamGroup(
             name: info.field("name").bytes,
             lastDeliveredID: info.field("last-delivered-id").streamID,
@@ -196,6 +215,16 @@ struct CollectionReader {
             guard let next = try last.item(0).streamID.successor else { return false }
             start = next
             return true
+        }
+    }
+}
+
+extension CollectionReader {
+    init(client: Martlet, key: Key) {
+        self.init(key: key) { words in
+            try await client.insist {
+                try await client.command(words: words, on: key, isRead: true)
+            }
         }
     }
 }

@@ -65,7 +65,7 @@ struct DatabaseReader: Sendable {
             }
             for name in page.large {
                 do {
-                    if let key = try await CollectionReader(client: client, key: name).read() {
+                    if let key = try await client.readCollection(name) {
                         try await takeLarge(key)
                     } else if let key = try await readWhole(name) {
                         try take([key], nil)
@@ -90,7 +90,7 @@ struct DatabaseReader: Sendable {
             try await take(page.keys)
         }
         for name in page.large {
-            if let key = try await CollectionReader(client: client, key: name).read() {
+            if let key = try await client.readCollection(name) {
                 try await takeLarge(key)
             } else if let key = try await readWhole(name) {
                 try await take([key])

@@ -8,6 +8,8 @@ final class Databases {
     /// The client of database 0.
     let client: Martlet
     let clusterID: String
+    /// Whether it was following a Redis when it was first asked.
+    let isFollowing: Bool
     /// 1 until the cluster's upgrade is finalized.
     let count: Int
     private let configuration: Martlet.Configuration
@@ -23,7 +25,7 @@ final class Databases {
         guard let id = info["cluster_id"] else {
             throw Failure.failed("the server is not a Martlet node")
         }
-        clusterID = id
+        (clusterID, isFollowing) = (id, info["follower"] != nil)
         count = info["feature_level"].flatMap { Int($0) } ?? 0 >= Self.level ? Self.countMax : 1
     }
 

@@ -150,7 +150,9 @@ struct Options {
             throw .usage("'--match' requires 'export' or 'mirror'")
         }
         if mirror != MirrorOptions(), action != .mirror {
-            throw .usage("'--state', '--once' and the '--target-' options require 'mirror'")
+            throw .usage(
+                "'--state', '--once' and the '--target-' options require 'mirror', and so do "
+                    + "'--exclude' and '--force'")
         }
         try parseDatabases(formatOptions)
         try parseFormat(formatOptions)

@@ -33,7 +33,12 @@ extension Response {
 
     func item(_ index: Int) throws -> Response { try required(list.dropFirst(index).first) }
 
-    func field(_ name: String) throws -> Response { try required(self[name]) }
+    func field(_ name: String) throws -> Response { try required(optionalField(name)) }
+
+    /// Also of a map in RESP2, which is a flat array.
+    func optionalField(_ name: String) -> Response? {
+        self[name] ?? items?.pairs.first { $0.0.text == name }?.1
+    }
 
     var error: ClientError? { if case .error(let error) = self { error } else { nil } }
 

@@ -10,6 +10,8 @@ struct ServerLimits {
     private static let argumentSlack = 64 << 10
     /// The most that RESP adds to an argument.
     private static let argumentOverhead = 16
+    /// How many times as large a collection of the shortest elements is here as in Redis.
+    private static let growthMax = 128
 
     let valueSizeMax: Int
     let collectionSizeMax: Int
@@ -20,6 +22,19 @@ struct ServerLimits {
         // Earlier releases limit collections by `value-max`.
         collectionSizeMax = try await client.sizeSetting("collection-max", else: valueSizeMax)
         commandSizeMax = try await client.sizeSetting("client-query-buffer-limit")
+    }
+
+    /// For a user who may not ask: the default of `value-max`, for all sizes.
+    static let assumed = ServerLimits(sizeMax: 16 << 20)
+
+    private init(sizeMax: Int) {
+        (valueSizeMax, collectionSizeMax) = (sizeMax, sizeMax * Self.growthMax)
+        commandSizeMax = sizeMax
+    }
+
+    /// Whether the cluster stores every value of this type that takes so many bytes in Redis.
+    func surelyHolds(type: String, size: Int) -> Bool {
+        size <= valueSizeMax && (type == "string" || size <= collectionSizeMax / Self.growthMax)
     }
 
     var argumentSizeMax: Int { valueSizeMax + Self.argumentSlack }

@@ -30,6 +30,9 @@ public struct RDBReader: Sendable {
     /// The code of the function library that `next` has just returned; nil for any other item, and
     /// if it is too large or in the format of Redis 7.0's release candidates.
     public private(set) var libraryCode: [UInt8]?
+    /// A Valkey that is importing slots has only some of their keys. Set this if the keys of slots
+    /// that it does not own are ignored anyway.
+    public var acceptsSlotImports = false
     private let valueSizeMax: Int
     private var database: UInt64 = 0
     private var isFinished = false
@@ -71,10 +74,14 @@ public struct RDBReader: Sendable {
             case .databaseSize: try input.skipLengths(2)
             case .slotInfo: try input.skipLengths(3)
             case .auxiliaryField: try readAuxiliaryField(from: &input)
-            case .keyMetadataOrSlotImport:
-                guard !version.isValkey else {
+            case .keyMetadataOrSlotImport where version.isValkey:
+                guard acceptsSlotImports else {
                     throw RDBError.unsupported("a file saved during a slot migration")
                 }
+                // The job's name, and the first and last slot of each range.
+                try input.skipString()
+                for _ in 0..<(try input.readLength()) { try input.skipLengths(2) }
+            case .keyMetadataOrSlotImport:
                 try input.skipKeyMetadata()
                 hasMetadata = true
             case .moduleData:

@@ -60,6 +60,21 @@ import Testing
         #expect(translate(words("DEL b"), selection) == .write([words("DEL b")]))
     }
 
+    @Test func `a slot migration only drops the keys of the shard's own slots`() {
+        let selection = KeySelection(slots: [0...8000])
+        #expect(translate(words("CLUSTER SYNCSLOTS CONF SLOT-INFO 1:2:0"), selection) == .nothing)
+        #expect(translate(words("TRIMSLOTS RANGES 1 9000 9100"), selection) == .nothing)
+        #expect(translate(words("TRIMSLOTS RANGES 2 1 2 5 9"), selection) == .trim([1...2, 5...9]))
+        #expect(translate(words("CLUSTER FLUSHSLOT 7 ASYNC"), selection) == .trim([7...7]))
+        for text in [
+            "TRIMSLOTS RANGES 1 5 4", "TRIMSLOTS RANGES 1 0 16384", "TRIMSLOTS RANGES 1 5",
+        ] {
+            #expect(
+                translate(words(text))
+                    == .refused(reason: "unsupported command TRIMSLOTS", key: nil))
+        }
+    }
+
     @Test func `a large command is split between its elements`() throws {
         let elements = (0..<120_000).map { Array("\($0)".utf8) }
         guard case .write(let parts) = translate(words("ZADD k NX") + elements) else {

@@ -21,7 +21,10 @@ from changes.servers import (
 Change = tuple[int, bytes]
 # As docs/changes.md has them.
 SOURCE_RULES = "~* +@read +@connection +info +cluster +multi +exec +watch +unwatch"
-TARGET_RULES = "~* +@connection +info +scan +set +restore +del +cluster|slots +cluster|nodes"
+TARGET_RULES = (
+    "~* +@connection +info +scan +type +memory|usage +set +restore +del"
+    " +cluster|slots +cluster|nodes"
+)
 TRANSIENT = ("NOQUORUM", "TRYAGAIN", "CLOCK", "OVERLOADED")
 
 
@@ -318,6 +321,52 @@ class Mirror(Case):
         wait_until("the flush", lambda: not target.info("keyspace"))
         self.assertNotIn("s3cr", sandbox.log("mirror.log"))
 
+    def test_failovers_of_the_target(self) -> None:
+        def settings(port: int) -> str:
+            return f"--port {port} --repl-diskless-sync-delay 0 --dbfilename {port}.rdb"
+
+        (_, port), (server, other_port) = (self.sandbox.start_redis(settings) for _ in range(2))
+        first, second = connect(port), connect(other_port)
+        self.node.control("keyspace", "set", "", "changes=24h")
+
+        def attach(replica: Any, primary_port: int) -> None:
+            replica.execute_command("REPLICAOF", HOST, primary_port)
+            wait_until("the replica", lambda: replica.info()["master_link_status"] == "up")
+
+        def expect(target: Any, value: bytes) -> None:
+            call(self.node.client, "SET", "k", value)
+            wait_until("the write", lambda: target.get("k") == value)
+
+        attach(second, port)
+        replica_url = f"redis://{HOST}:{other_port}"
+        self.assertIn("is a replica", self.sandbox.run(*self.mirror, replica_url, status=1))
+        self.sandbox.start("mirror.log", *self.mirror, f"redis://{HOST}:{port}")
+        expect(second, b"1")
+        second.execute_command("REPLICAOF", "NO", "ONE")
+        attach(first, other_port)
+        expect(second, b"2")
+        expect(first, b"3")
+        server.kill()
+        first.execute_command("REPLICAOF", "NO", "ONE")
+        expect(first, b"4")
+
+    def test_once_ends_while_fields_expire(self) -> None:
+        _, port = self.sandbox.start_redis(lambda port: f"--port {port}")
+        self.node.control("keyspace", "set", "", "changes=24h")
+        self.node.client.hset("hash", mapping=dict.fromkeys([*range(10_000), "lasting"], "v"))
+        # For two minutes, a field expires in less time than reading the hash takes.
+        start_ms = 1000 * self.node.client.time()[0]
+        pipeline = self.node.client.pipeline(transaction=False)
+        for number in range(2400):
+            time_ms = start_ms + 50 * number
+            pipeline.execute_command("HPEXPIREAT", "hash", time_ms, "FIELDS", 1, number)
+            if number % 100 == 99:
+                pipeline.execute()
+        url = f"redis://{HOST}:{port}"
+        self.sandbox.run(*self.mirror, "--once", "--whole-max", "4096", url, status=3)
+        self.assertEqual(call(self.node.client, "HGET", "hash", 2399), b"v")
+        self.assertEqual(connect(port).hget("hash", "lasting"), b"v")
+
     def test_one_keyspace_to_a_redis_cluster(self) -> None:
         def settings(port: int) -> str:
             return (
@@ -325,7 +374,7 @@ class Mirror(Case):
                 f"--cluster-config-file nodes-{port}.conf"
             )
 
-        ports = [self.sandbox.start_redis(settings)[1] for _ in range(2)]
+        servers, ports = zip(*(self.sandbox.start_redis(settings) for _ in range(2)))
         first, second = (connect(port) for port in ports)
         first.execute_command("CLUSTER ADDSLOTSRANGE", 0, 8191)
         second.execute_command("CLUSTER ADDSLOTSRANGE", 8192, 16383)
@@ -353,6 +402,14 @@ class Mirror(Case):
         call(self.node.client, "HSETEX", "user:h", "EX", 9000, "FIELDS", 1, "f", "v")
         for _ in range(2):
             self.assertIn("their TTLs", self.sandbox.run(*self.mirror, "--once", url, status=3))
+        # The URL's server fails, and the other one takes its slots.
+        gone = first.cluster("MYID")
+        servers[0].kill()
+        second.execute_command("CLUSTER", "FORGET", gone)
+        second.execute_command("CLUSTER ADDSLOTSRANGE", 0, 8191)
+        wait_until("the slots", lambda: second.cluster("INFO")["cluster_state"] == "ok")
+        self.sandbox.run(*self.mirror, "--once", url, status=3)
+        self.assertEqual({*second.keys()}, expected | {b"user:h"})
         own = f"redis://{HOST}:{self.node.port}"
         self.assertIn("is a node of the cluster", self.sandbox.run(*self.mirror, own, status=1))
 

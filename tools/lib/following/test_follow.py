@@ -55,6 +55,7 @@ ALL_TYPES = """
     XGROUP CREATE @empty g $ MKSTREAM; MULTI; INCR @n; SELECT 3; SET @s three; EXEC
     COPY @s @copy DB 15; SET @moved v; MOVE @moved 0; PUBLISH channel message
 """
+MANAGED = "ACL SETUSER default -psync -sync -replconf -config"
 LIBRARY = "#!lua name=@\nredis.register_function('@', function() return 7 end)"
 
 
@@ -101,6 +102,23 @@ class Migrating(unittest.TestCase):
         output = self.tool("cutover", *PATIENCE, *options)
         self.follower.wait_for_exit(0)
         return output
+
+    def mirror(self, source: Redis, *options: object, status: int = 0) -> str:
+        line = ["mirror", "--once", "--node", self.nodes[0].address, *options, source.url]
+        return run(DUMP, *line, "--state", self.folder / "mirror.json", status=status)
+
+    def check(self, url: str, *options: object, status: int = 0) -> str:
+        line = ["follow", "--check", "--node", self.nodes[0].address, *options, url]
+        return run(DUMP, *line, status=status)
+
+    def refuse_cutover_while_written(self, source: Redis) -> None:
+        line = [DUMP, "cutover", "--spool", self.spool, "--no-fence", *PATIENCE]
+        cutover = spawn(self.stack, line, self.folder / "cutover")
+        wait_for("the cut-over", lambda: source.call("INCR", "late") and cutover.poll() is not None)
+        self.assertEqual(cutover.returncode, 1)
+        self.assertIn("is still being written", (self.folder / "cutover").read_text())
+        with self.assertRaisesRegex(ReplyError, "READONLY"):
+            self.nodes[0].call("SET", "k", "v")
 
     def differences(self) -> list[tuple[int, str]]:
         report = json.loads(self.tool("verify", "--json", status=1).splitlines()[-1])
@@ -226,8 +244,88 @@ class EverySource(Migrating):
         self.cut_over()
         self.assertEqual(contents(node.port, databases), contents(source.port, databases))
 
+    def test_a_source_that_refuses_replicas(self) -> None:
+        source, node = self.redis("--notify-keyspace-events", "EA"), self.cluster()
+        has_functions = source.call("COMMAND", "INFO", "function") != [None]
+        source.run(ALL_TYPES.replace("@", "old") + MANAGED)
+        self.assertIn("refuses REPLCONF", self.check(source.url))
+        self.follow(source.url, "--exclude", "private")
+        self.catch_up(source)
+        source.run(ALL_TYPES.replace("@", "new") + "SELECT 5; SET flushed v")
+        self.follower.wait_for("a new key", lambda: "db5" in node.info())
+        # A flush names no key.
+        source.run("SELECT 5; FLUSHDB")
+        self.follower.wait_for("the flush", lambda: "db5" not in node.info())
+        source.run("MULTI; CLIENT KILL TYPE pubsub; SET unheard v; EXEC")
+        self.follower.wait_for("a new pass", lambda: node.call("GET", "unheard"))
+        self.assertIn("no difference", self.tool("verify"))
+        self.assertIn("--no-fence", self.tool("cutover", status=1))
+        self.refuse_cutover_while_written(source)
+
+        # No notification names these.
+        source.run("XREADGROUP GROUP g one STREAMS oldx >; ACL SETUSER default -psubscribe")
+        source.run("CLIENT KILL TYPE pubsub; DEL olds; SET lock v PX 9000000; SET private v")
+        if has_functions:
+            source.call("FUNCTION", "LOAD", LIBRARY.replace("@", "late"))
+        self.assertIn("no difference is left", self.tool("cutover", "--no-fence"))
+        self.follower.wait_for_exit(0)
+        source.call("DEL", "private")
+        databases = [0, 3, 5, 15]
+        self.assertEqual(contents(node.port, databases), contents(source.port, databases))
+        if has_functions:
+            self.assertEqual(node.call("FCALL", "late", 0), 7)
+
 
 class Following(Migrating):
+    def test_a_source_near_its_maxmemory_evicts_nothing(self) -> None:
+        source, node = self.redis("--maxmemory-policy", "allkeys-lru"), self.cluster()
+        for number in range(24):
+            source.call("SET", f"value:{number}", os.urandom(500_000))
+        for number in range(100):
+            source.call("HSET", "hash", number, os.urandom(40_000))
+            source.call("XADD", "stream", "*", "f", os.urandom(20_000))
+        source.run("XGROUP CREATE stream g 0; XREADGROUP GROUP g one COUNT 3 STREAMS stream >")
+        self.follow(source.url)
+        self.catch_up(source)
+        source.call("CONFIG", "SET", "maxmemory", int(source.info("used_memory")) + (3 << 20))
+        source.secretly("HSET", "hash", 7, "other")
+        self.assertEqual(self.differences(), [(0, "hash")])
+        self.assertEqual(source.info("evicted_keys"), "0")
+        source.call("HSET", "hash", 7, "same")
+        self.refuse_cutover_while_written(source)
+        self.cut_over()
+        self.tool("cutover", "--undo")
+        node.martletctl("keyspace", "set", "", "changes=1h")
+        node.call("HSET", "hash", *(word for n in range(9) for word in (f"new{n}", b"x" * 50_000)))
+        self.assertRegex(self.mirror(source, "--match", "hash", status=1), "'hash'.*would evict")
+        self.mirror(source, "--match", "value:*")
+        self.assertEqual(source.info("evicted_keys"), "0")
+
+    def test_a_mirror_spares_what_was_not_copied(self) -> None:
+        source, node = self.redis(), self.cluster(value_max="64kb")
+        source.run("MSET a 1 b 2 private:1 only private:2 only; SETRANGE big 100000 x")
+        self.follow(source.url, "--exclude", "big", "--exclude", "private:*")
+        self.catch_up(source)
+        node.martletctl("keyspace", "set", "", "changes=1h")
+        self.assertIn("has not been cut over", self.mirror(source, status=1))
+        self.cut_over()
+        self.tool("cutover", "--undo")
+        node.call("DEL", "b")
+        self.assertIn("'private:*'", self.mirror(source))
+        self.assertEqual(source.call("EXISTS", "b", "big", "private:1", "private:2"), 3)
+        node.call("SET", "private:1", "other")
+        self.assertIn("'private:1'", self.mirror(source, status=3))
+        self.assertEqual(source.call("GET", "private:1"), b"only")
+
+        # As after an import that has skipped a key and a database.
+        (self.folder / "mirror.json").unlink()
+        source.run("SETRANGE skipped 100000 x; SET stale v; SELECT 2; SET elsewhere v")
+        self.assertRegex(self.mirror(source, status=3), "(?s)'elsewhere'.*'skipped'")
+        self.assertEqual((source.call("EXISTS", "skipped", "stale"), source.info("db2")[:6]),
+                         (1, "keys=1"))
+        self.mirror(source, "--force", "--exclude", "big")
+        self.assertEqual(sorted(source.call("KEYS", "*")), [b"a", b"big", b"mark", b"private:1"])
+
     def test_the_manual(self) -> None:
         source, node = self.redis(), self.cluster()
         source.run("MSET a 1 b 2; SWAPDB 8 9")
@@ -329,22 +427,46 @@ class Following(Migrating):
         report = run(DUMP, "follow", "--check", "--node", node.address, source.url, status=3)
         self.assertRegex(report, "(?s)database 20.*'big'")
         self.assertRegex(self.follow(source.url).wait_for_exit(1), "(?s)'far'.*'big'")
-        self.assertEqual(node.call("DBSIZE"), 0)
+        self.assertEqual((node.call("DBSIZE"), node.call("DEL", "writable")), (0, 0))
         self.follow(source.url, "--exclude", "big", "--exclude", "far")
         self.catch_up(source)
 
         source.run("INCR n; SET grows v; SETRANGE grows 2000000 x; INCR n")
-        self.assertRegex(self.follower.wait_for_exit(1), "SETRANGE.*key 'grows'")
+        self.assertRegex(self.follower.wait_for_exit(1), "(?s)SETRANGE.*key 'grows'.*DFOLLOW STOP")
         self.assertEqual(node.call("GET", "n"), b"1")
         self.follow(source.url, "--exclude", "grow*")
         self.catch_up(source)
         self.assertEqual(node.call("MGET", "n", "grows"), [b"2", None])
 
-        source.run("DEL big grows; SELECT 20; FLUSHDB; SWAPDB 0 1")
-        self.assertIn("unsupported command SWAPDB", self.follower.wait_for_exit(1))
+        source.run("DEL big grows; SELECT 20; FLUSHDB")
+        kill(self.follower.process)
         self.follow(source.url, "--resync")
-        source.call("SET", "mark", 100)
+        source.run("SETRANGE grows 2 x; SET mark 100")
         self.catch_up(source)
+        self.assertEqual(contents(node.port), contents(source.port))
+
+    def test_what_cannot_be_replayed_is_copied(self) -> None:
+        source, node = self.redis(), self.cluster()
+        node.martletctl("keyspace", "set", "cache:", "size-max=1mb", "evict=lru")
+        self.follow(source.url, "--exclude", "private")
+        source.call("SET", "cache:large", os.urandom(1_500_000))
+        self.catch_up(source)
+
+        # The follower copies keys as they are at the end, and must skip the commands before that.
+        kill(self.follower.process)
+        source.run("""
+            RPUSH private a b c; RENAME private list; RPUSH list d; LMOVE list other LEFT LEFT
+            RPUSH other e; SELECT 1; SET private 1; RENAME private n; FLUSHDB; INCR n; INCR n""")
+        self.follow(source.url)
+        self.catch_up(source)
+        source.run("RPUSH list f; LMOVE list other LEFT LEFT")
+        self.catch_up(source)
+        self.assertEqual(contents(node.port, [0, 1]), contents(source.port, [0, 1]))
+        self.assertEqual(source.info("sync_full"), "1")
+
+        source.run("SWAPDB 0 1; SET mark 100")
+        self.catch_up(source)
+        self.assertIn("unsupported command SWAPDB", self.follower.output)
         self.assertEqual(contents(node.port, [0, 1]), contents(source.port, [0, 1]))
 
     def test_a_failed_cutover_is_undone(self) -> None:
@@ -456,11 +578,14 @@ class Following(Migrating):
         source = self.redis(
             "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file", key,
             "--tls-ca-cert-file", certificate)
-        self.cluster()
+        node = self.cluster()
+        own_rules = re.findall(r"ACL SETUSER follower on >\S+ (.*)", MANUAL.read_text())[0]
+        node.call("ACL", "SETUSER", "follower", "on", "nopass", *own_rules.split())
+        source.run(ALL_TYPES.replace("@", "old"))
         rules = re.findall(r"ACL SETUSER martlet on >\S+ (.*)", MANUAL.read_text())[0]
         source.run(f"ACL SETUSER martlet on >se@cret {rules}; SET k v")
         url = f"rediss://martlet:se%40cret@{HOST}:{port}"
-        options = ["--source-cert", certificate, "--source-key", key]
+        options = ["--source-cert", certificate, "--source-key", key, "--user", "follower"]
         output = self.follow(url, *options).wait_for_exit(1)
         self.assertIn("certificate", output)
         options += ["--source-cacert", certificate]
@@ -469,6 +594,8 @@ class Following(Migrating):
         output += run(DUMP, "follow", "--check", "--node", self.nodes[0].address, *options, url)
         self.follow(url, *options)
         self.catch_up(source)
+        source.run(ALL_TYPES.replace("@", "new") + "SELECT 3; FLUSHDB")
+        source.call("FUNCTION", "LOAD", LIBRARY.replace("@", "new"))
         self.assertIn("MARTLET_SOURCE_PASSWORD", self.tool("verify", status=1))
         source.secretly("SET", "k", "other")
         output += self.tool("verify", url, status=1)
@@ -476,6 +603,7 @@ class Following(Migrating):
         source.call("SET", "k", "v")
         output += self.cut_over(url) + self.follower.output
         self.assertNotIn("cret", output)
+        self.assertEqual(node.call("ACL", "LOG"), [])
         for path in self.spool.iterdir():
             self.assertNotIn(b"cret", path.read_bytes())
 
@@ -495,14 +623,72 @@ class Redis62(EverySource):
         self.skipTest("its writers run until the source refuses them")
 
 
+class NewSource(Migrating):
+    """What Redis 8.8 and Valkey 9.1 do in different ways."""
+
+    def follow_slot_migrations(self, migrate: Callable[[Redis, Redis], object]) -> None:
+        """`migrate` starts to move the slots 3000 to 4000 from one server to the other."""
+        options = ["--cluster-enabled", "yes", "--cluster-port"]
+        first, second = (self.redis(*options, reserve_port()) for _ in range(2))
+        first.call("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        second.call("CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+        first.call("CLUSTER", "MEET", HOST, second.port, second.setting("cluster-port"))
+        wait_for("a Redis Cluster", lambda: all(
+            b"cluster_state:ok" in each.call("CLUSTER", "INFO") for each in [first, second]))
+        node = self.cluster()
+        self.check(first.url)
+        self.follow(first.url)
+        self.catch_up(first)
+
+        def move(origin: Redis, destination: Redis, value: int) -> None:
+            origin.run(f"SET b {value}; RPUSH {{b}}list {value}; SET {{b}}{value} v")
+            migrate(origin, destination)
+            wait_for("the slots", lambda: destination.call("GET", "b") and all(
+                len(each.call("CLUSTER", "SLOTS")) == (4 if origin is first else 2)
+                for each in [first, second]))
+
+        # There and back, so that the follower sees no other slot map.
+        kill(self.follower.process)
+        move(first, second, 1)
+        second.call("DEL", "{b}1")
+        move(second, first, 2)
+        self.follow(first.url)
+        self.follower.wait_for("a report", lambda: self.follower.reports)
+        self.assertIn("no difference", self.tool("verify"))
+        move(first, second, 3)
+        self.follower.wait_for("the new slots", lambda: "slot map" in self.follower.output)
+        self.assertIn("no difference", self.tool("verify"))
+        self.cut_over()
+        self.assertEqual(contents(node.port), contents(first.port) | contents(second.port))
+
+
 @soak_only
-class Redis8(EverySource):
+class Redis8(EverySource, NewSource):
     def setUp(self) -> None:
         super().setUp()
         self.program = source_program("redis8")
 
+    def test_atomic_slot_migrations(self) -> None:
+        self.follow_slot_migrations(lambda _, to: to.run("CLUSTER MIGRATION IMPORT 3000 4000"))
+
+    def test_commands_that_martlet_lacks(self) -> None:
+        source, node = self.redis(), self.cluster()
+        self.follow(source.url)
+        self.catch_up(source)
+        source.run("""
+            HSET h f 1; HEXPIRE h 9000 FIELDS 1 f NX; SET a abc; SET b b; BITOP DIFF d a b
+            ZADD z 1 m; ZUNIONSTORE u 2 z z AGGREGATE COUNT; XADD x IDMP p i * f 1
+            XCFGSET x IDMP-DURATION 100; XADD x 9999999999999-0 f 2; XGROUP CREATE x g 0
+            XREADGROUP GROUP g one STREAMS x >; XNACK x g FAIL IDS 1 9999999999999-0
+            XADD x * f 3; INCREX n BYINT 1 EX 9000""")
+        self.assertIn("no difference", self.tool("verify"))
+        self.cut_over()
+        self.assertEqual(contents(node.port), contents(source.port))
+        self.assertEqual(source.info("sync_full"), "1")
+
     def test_a_module_command_stops_it(self) -> None:
         source, _ = self.redis(), self.cluster()
+        self.assertIn("Nothing else was found", self.check(source.url))
         self.follow(source.url)
         self.catch_up(source)
         source.run("VADD vectors VALUES 2 1 0 first")
@@ -513,10 +699,15 @@ class Redis8(EverySource):
 
 
 @soak_only
-class Valkey(EverySource):
+class Valkey(EverySource, NewSource):
     def setUp(self) -> None:
         super().setUp()
         self.program = source_program("valkey9")
+
+    def test_atomic_slot_migrations(self) -> None:
+        words = ["CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", "3000", "4000", "NODE"]
+        self.follow_slot_migrations(
+            lambda origin, to: origin.call(*words, to.call("CLUSTER", "MYID")))
 
 
 @soak_only
@@ -577,6 +768,24 @@ class Slow(Migrating):
         expected = contents(seed.port) | contents(heirs[0].port) | contents(heirs[1].port)
         self.assertEqual(len(expected), 41)
         self.assertEqual(contents(node.port), expected)
+
+    def test_scanning_without_notifications_or_sizes(self) -> None:
+        source, node = self.redis(), self.cluster()
+        source.run(ALL_TYPES.replace("@", "old") + "ACL SETUSER default -psync -memory")
+        source.call("SADD", "large", *range(5000))
+        self.assertRegex(self.check(source.url), "(?s)refuses PSYNC.*are off")
+        increments = self.write_until_refused(lambda _: source.call("INCR", "counter"))
+        self.follow(source.url)
+        self.catch_up(source)
+        kill(self.follower.process)
+        source.run("DEL olds; SREM large 7")
+        self.follow(source.url)
+        self.follower.wait_for("the probe", lambda: "not arriving" in self.follower.output)
+        self.assertIn("no difference", self.tool("verify"))
+        self.cut_over()
+        self.assertEqual(int(node.call("GET", "counter")), increments.result(WAIT_SECONDS_MAX))
+        self.assertEqual(contents(node.port, [0, 3, 15]), contents(source.port, [0, 3, 15]))
+        self.assertEqual(source.info("sync_full"), "0")
 
     def test_crashes_during_the_snapshot_and_a_large_command(self) -> None:
         source, node = self.redis("--enable-debug-command", "yes"), self.cluster()

@@ -68,21 +68,23 @@ extension Applier {
             switch item {
             case .nothing: return
             case .excluded: return feed.update { $0.excluded += 1 }
-            case .refused(let reason, let name): try await stop(reason, key: name, in: 0)
+            case .refused(let reason, let name): try await writer.stop(reason, key: name, in: 0)
             case .library(let code):
-                try await changeFunctions(["LOAD", "REPLACE"].map { Array($0.utf8) } + [code])
+                try await writer.committer.changeFunctions(
+                    ["LOAD", "REPLACE"].map { Array($0.utf8) } + [code])
             case .key(.whole(let words), let database):
                 feed.update { $0.keys += 1 }
-                return try await add(
+                return try await writer.add(
                     .init(words, in: database, then: .init(.snapshot, part: index + 1)))
             case .key(let write, let database):
                 // An interrupted key is written again from its first command, which replaces it.
                 try await write.forEachCommand {
-                    try await add(.init($0, in: database, then: .init(.snapshot, part: index)))
+                    try await writer.add(
+                        .init($0, in: database, then: .init(.snapshot, part: index)))
                 }
                 feed.update { $0.keys += 1 }
             }
-            try await add(.init(then: .init(.snapshot, part: index + 1)))
+            try await writer.add(.init(then: .init(.snapshot, part: index + 1)))
         }
     }
 
@@ -98,6 +100,7 @@ extension Applier {
         do {
             let sizeMax = max(limits.valueSizeMax, limits.collectionSizeMax)
             var reader = try RDBReader(&input, valueSizeMax: sizeMax)
+            reader.acceptsSlotImports = true
             for index in 0... {
                 let parts = SpooledValue()
                 let sink = PartSink(partSize: Self.partSize, take: parts.append)
@@ -106,7 +109,7 @@ extension Applier {
                     feed.update { $0.snapshotPercent = input.offset * 100 / max(size, 1) }
                     // The other shards and the progress report share few threads with this loop.
                     await Task.yield()
-                    try checkGeneration()
+                    try writer.checkGeneration()
                 }
                 guard index >= doneCount else { continue }
                 try await body(interpret(item, after: parts, reader), index)

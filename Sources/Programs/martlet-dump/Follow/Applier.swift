@@ -8,8 +8,7 @@ internal import MartletRESP
 
 /// Applies one shard's spool to the cluster, from the cluster's checkpoint on.
 ///
-/// It builds the next batch while one is in flight. Its state lasts for one attempt: whatever makes
-/// it doubtful ends the attempt, and the next one reads the checkpoint again.
+/// Like its `BatchWriter`, it lasts for one attempt.
 final class Applier {
     typealias Position = Checkpoint.Position
 
@@ -17,54 +16,76 @@ final class Applier {
     private static let commandSizeMax = 1 << 30
     /// A larger value is written in parts.
     static let wholeSizeMax = 4 << 20
-    /// Between batches that are not full. Without it a trickle of writes keeps the cluster busy.
-    private static let batchInterval = Duration.milliseconds(20)
+    /// Of the full syncs that commands may cause in one run. Each makes the source fork.
+    private static let snapshotsMax = 5
 
     let feed: Feed
     let target: Target
+    let source: Source
     let selection: KeySelection
-    let generation: Int
-    let committer: Committer
-    private var checkpoint: Checkpoint
-    private var queue: BatchQueue
-    private var inFlight: Task<Checkpoint, any Error>?
-    private var nextBatchTime = ContinuousClock.now
-    /// Of the first queued command and of the last frame, for the report of the lag.
-    private var arrivalsMs: (queued: UInt64, latest: UInt64) = (0, 0)
+    let writer: BatchWriter
+    var staleKeys: StaleKeys
+    /// Connected once a key is stale, with the replication ID that the stream had then.
+    var copier: (reader: SourceReader, replicationID: String)?
 
     /// Runs until it fails or is cancelled.
-    static func run(_ feed: Feed, _ target: Target) async throws -> Never {
+    static func run(_ feed: Feed, _ source: Source, _ target: Target) async throws -> Never {
         let committer = Committer(target: target, feed: feed)
+        var snapshotCount = 0
         while true {
-            while feed.status.received == nil { try await feed.waitForChange() }
-            let generation = feed.status.generation
-            let checkpoint = try await committer.persist {
-                try await target.checkpoint(of: feed.number)
+            while feed.status.received == nil || feed.status.needsSnapshot {
+                try await feed.waitForChange()
             }
-            try committer.publish(checkpoint)
+            let generation = feed.status.generation
+            let checkpoint = try await committer.loadCheckpoint()
             guard !checkpoint.isSealed else {
                 try await Task.sleep(for: .milliseconds(200))
                 continue
             }
-            let applier = Applier(committer, checkpoint, generation: generation)
+            let applier = Applier(
+                BatchWriter(committer, checkpoint, generation: generation), source)
             do {
-                try await applier.apply()
-            } catch {
-                applier.inFlight?.cancel()
-                _ = await applier.inFlight?.result
+                try await applier.attempt()
+            } catch is Superseded {
+                continue
+            } catch  where feed.status.generation != generation {
                 // A new snapshot removes the files that the attempt was reading.
-                guard error is Superseded || feed.status.generation != generation else {
-                    throw error
+                continue
+            } catch let cause as SnapshotNeeded {
+                snapshotCount += 1
+                guard snapshotCount <= snapshotsMax else {
+                    throw stop(cause.reason + ", again and again", key: nil, in: 0)
                 }
+                Follower.say(
+                    "\(feed.shard.primary): \(cause.reason), so its keys are copied again.")
+                feed.update { $0.needsSnapshot = $0.generation == generation }
+            } catch let outage as SourceOutage {
+                feed.update { $0.sourceProblem = "\(outage)" }
+                try await Task.sleep(for: .milliseconds(500))
             }
         }
     }
 
-    private init(_ committer: Committer, _ checkpoint: Checkpoint, generation: Int) {
-        (self.committer, self.checkpoint, self.generation) = (committer, checkpoint, generation)
-        (feed, target) = (committer.feed, committer.target)
+    private init(_ writer: BatchWriter, _ source: Source) {
+        (self.writer, self.source) = (writer, source)
+        (feed, target) = (writer.committer.feed, writer.committer.target)
         selection = feed.state.current.selection(of: feed.shard)
-        queue = BatchQueue(sizeMax: min(32 << 20, target.limits.commandSizeMax / 2))
+        staleKeys = StaleKeys(feed.shard.staleKeys)
+    }
+
+    var generation: Int { writer.generation }
+
+    private func attempt() async throws {
+        do {
+            try await apply()
+        } catch {
+            await writer.abandon()
+            guard let rejected = error as? RejectedCommand else { throw error }
+            let command = AOFCommand(
+                database: rejected.step.database, arguments: rejected.step.words)
+            // The next attempt copies them.
+            _ = try markStale(keysOf: command, because: rejected.reason)
+        }
     }
 
     /// The error that ends the follower at something that it cannot apply.
@@ -77,6 +98,7 @@ final class Applier {
     }
 
     private func apply() async throws {
+        let checkpoint = writer.checkpoint
         guard checkpoint.generation <= generation else {
             throw feed.spool.damage("it is older than the cluster's checkpoint")
         }
@@ -96,8 +118,9 @@ final class Applier {
             let offset = feed.shard.snapshotOffset
             try await loadSnapshot(skipping: position.part)
             position = Position(.stream, offset: offset)
-            try await add(.init(then: position))
+            try await writer.add(.init(then: position))
         }
+        try await copyStaleKeys(at: position, endOffset: 0)
         try await applyStream(from: position)
     }
 
@@ -105,48 +128,7 @@ final class Applier {
         try await delete(in: nil, at: Position(.clearing), where: selection.owns)
         // The libraries of a Redis Cluster may belong to other shards.
         guard feed.shard.slots == KeySelection.allSlots else { return }
-        try await changeFunctions([Array("FLUSH".utf8)])
-    }
-
-    // MARK: Batches
-
-    func add(_ step: Batch.Step) async throws {
-        queue.add(step)
-        while queue.isFull { try await submit() }
-    }
-
-    private func submit() async throws {
-        try await settle()
-        queue.goal = feed.status.goal
-        nextBatchTime = .now + Self.batchInterval
-        feed.update { $0.arrivalMs = arrivalsMs.queued }
-        arrivalsMs.queued = arrivalsMs.latest
-        inFlight = Task { [committer, checkpoint, generation, batch = queue.take()] in
-            try await committer.commit(batch, after: checkpoint, generation: generation)
-        }
-    }
-
-    /// Waits for the batch in flight.
-    private func settle() async throws {
-        if let task = inFlight.take() {
-            checkpoint = try await withTaskCancellationHandler {
-                try await task.value
-            } onCancel: {
-                task.cancel()
-            }
-        }
-        try checkGeneration()
-    }
-
-    func checkGeneration() throws {
-        try Task.checkCancellation()
-        guard feed.status.generation == generation else { throw Superseded() }
-    }
-
-    /// Commits all steps, also those of a transaction that has not ended.
-    private func drain() async throws {
-        while !queue.isEmpty { try await submit() }
-        try await settle()
+        try await writer.committer.changeFunctions([Array("FLUSH".utf8)])
     }
 
     // MARK: The stream
@@ -155,22 +137,21 @@ final class Applier {
         var reader = SpoolReader(feed, generation: generation, from: position.offset)
         var parser = StreamParser(at: position, commandSizeMax: Self.commandSizeMax)
         while true {
-            try checkGeneration()
+            try writer.checkGeneration()
             // Before the read, which then finds all that the receiver has written.
             let isFull = feed.isFull && feed.status.isWaitingForSpace
+            try settleStaleKeys()
             if let frame = try reader.next() {
-                arrivalsMs.latest = frame.arrivalMs
-                if queue.isEmpty { arrivalsMs.queued = frame.arrivalMs }
-                if inFlight == nil { feed.update { $0.arrivalMs = arrivalsMs.queued } }
+                writer.noteArrival(ms: frame.arrivalMs)
                 for command in try parse(frame, &parser) {
                     try await apply(command, arrivalMs: frame.arrivalMs)
                 }
-            } else if inFlight != nil {
-                try await settle()
-            } else if queue.hasBoundary, ContinuousClock.now < nextBatchTime {
-                try await Task.sleep(until: nextBatchTime)
-            } else if queue.hasBoundary {
-                try await submit()
+            } else if writer.hasBatchInFlight {
+                try await writer.settle()
+            } else if writer.queue.hasBoundary, ContinuousClock.now < writer.nextBatchTime {
+                try await Task.sleep(until: writer.nextBatchTime)
+            } else if writer.queue.hasBoundary {
+                try await writer.submit()
             } else if isFull, feed.isFull {
                 throw Failure.failed(
                     "a command or transaction of \(feed.shard.primary) is larger than its share of "
@@ -201,7 +182,9 @@ final class Applier {
         case .nothing: break
         case .message: feed.update { $0.messages += 1 }
         case .excluded: feed.update { $0.excluded += 1 }
-        case .refused(let reason, let key): try await stop(reason, key: key, in: database)
+        case .refused(let reason, _): try await copyEffect(of: item, because: reason)
+        case .write where staleKeys.prevent(item.command, endingAt: endOffset):
+            try await copyEffect(of: item, because: nil)
         case .write(let parts):
             if let restore = parts.first, item.command.name.hasPrefix("restore"),
                 restore.count > 3, restore[3].count > min(Self.wholeSizeMax, limits.valueSizeMax)
@@ -209,36 +192,39 @@ final class Applier {
                 try await restoreInParts(restore, in: database) { step($0, then: item.start) }
                 break
             }
+            guard parts.allSatisfy({ limits.accepts(.init(arguments: $0, keys: [])) }) else {
+                let name = item.command.name.uppercased()
+                try await copyEffect(of: item, because: "\(name) is \(Self.tooLarge)")
+                break
+            }
             for (index, words) in parts.enumerated().dropFirst(item.start.part) {
-                guard limits.accepts(.init(arguments: words, keys: [])) else {
-                    let key = step(words, then: item.end).keys.first
-                    try await stop(Self.tooLarge, key: key, in: database)
-                }
                 var next = item.start
                 next.part = index + 1
-                try await add(step(words, then: next.part < parts.count ? next : item.end))
+                var replayed = step(words, then: next.part < parts.count ? next : item.end)
+                replayed.isReplayed = true
+                try await writer.add(replayed)
             }
             return
         case .flush(let database):
             try await delete(
                 in: database, at: item.start, endOffset: endOffset, where: selection.owns)
+            try await copyStaleKeys(at: item.start, endOffset: endOffset)
+        case .trim(let slots):
+            let trimmed = KeySelection(slots: slots)
+            try await delete(in: nil, at: item.start, endOffset: endOffset) {
+                selection.owns($0) && trimmed.owns($0)
+            }
+            try await copyStaleKeys(at: item.start, endOffset: endOffset)
         case .function(let words):
-            try await drain()
-            try await changeFunctions(words)
+            try await writer.drain()
+            try await writer.committer.changeFunctions(words)
         }
-        try await add(step([], then: item.end))
+        try await writer.add(step([], then: item.end))
     }
 
     var limits: ServerLimits { target.limits }
 
     static let tooLarge = "larger than 'value-max' or another size limit"
-
-    /// Commits the transactions before the cause, and throws.
-    func stop(_ reason: String, key: [UInt8]?, in database: UInt64) async throws -> Never {
-        while queue.hasBoundary { try await submit() }
-        try await settle()
-        throw Self.stop(reason, key: key, in: database)
-    }
 
     /// Like the other steps that stay at their command's start, these begin again after a crash.
     private func restoreInParts(
@@ -249,9 +235,10 @@ final class Applier {
             let write = try await ValueWrite(
                 SpooledValue(value), key: words[1], expiryMs: expiryMs, limits)
         else {
-            try await stop("RESTORE of an unsupported type or size", key: words[1], in: database)
+            try await writer.stop(
+                "RESTORE of an unsupported type or size", key: words[1], in: database)
         }
-        try await write.forEachCommand { try await add(step($0)) }
+        try await write.forEachCommand { try await writer.add(step($0)) }
     }
 
     /// Deletes keys in checkpointed batches. A real flush could arrive late, or twice.
@@ -262,32 +249,19 @@ final class Applier {
         where isDeleted: ([UInt8]) -> Bool
     ) async throws {
         // Also if nothing is queued, this invalidates the batches of earlier attempts.
-        try await add(.init(then: position))
-        try await drain()
+        try await writer.add(.init(then: position))
+        try await writer.drain()
         for number in 0..<KeySelection.databaseCount where database.map({ $0 == number }) ?? true {
-            try await committer.persist {
+            try await writer.committer.persist {
                 try await target.scan(number) { keys, _ in
                     for key in keys where isDeleted(key) {
                         let words = [Array("DEL".utf8), key]
-                        try await add(
+                        try await writer.add(
                             .init(words, in: UInt64(number), then: position, endOffset: endOffset))
                     }
                 }
             }
         }
-        try await drain()
-    }
-
-    /// Functions are not transactional, but these commands can be repeated.
-    func changeFunctions(_ words: [[UInt8]]) async throws {
-        do {
-            try await committer.persist { try await target.send("FUNCTION", words) }
-        } catch let error as ClientError {
-            let isDeletion = words.first.map { Keyword($0) } == "delete"
-            guard !isDeletion || !error.message.contains("not found") else { return }
-            throw Failure.failed(
-                "stopped: the cluster rejected a function library (\(error)). Change or delete it "
-                    + "on the source, and run 'follow' again with --resync")
-        }
+        try await writer.drain()
     }
 }

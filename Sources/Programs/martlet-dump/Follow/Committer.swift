@@ -1,9 +1,17 @@
 internal import MartletClient
+internal import MartletEssentials
 internal import MartletFollowing
 internal import MartletPlatform
+internal import MartletRESP
 
 /// The applier has to continue from the cluster's checkpoint, or with a new snapshot.
 struct Superseded: Error {}
+
+/// The cluster has rejected a command of the source. All that precedes it is committed.
+struct RejectedCommand: Error {
+    let step: Batch.Step
+    let reason: String
+}
 
 /// Commits one shard's batches exactly once.
 struct Committer: Sendable {
@@ -123,8 +131,29 @@ struct Committer: Sendable {
     private static func rejection(of step: Batch.Step, _ error: ClientError) -> any Error {
         guard let name = step.words.first else { return error }
         let command = String(decoding: name, as: UTF8.self).uppercased()
-        return Applier.stop(
-            "the cluster rejected \(command) (\(error))", key: step.keys.first, in: step.database)
+        let reason = "the cluster rejected \(command) (\(error))"
+        guard !step.isReplayed else { return RejectedCommand(step: step, reason: reason) }
+        return Applier.stop(reason, key: step.keys.first, in: step.database)
+    }
+
+    /// Functions are not transactional, but these commands can be repeated.
+    func changeFunctions(_ words: [[UInt8]]) async throws {
+        do {
+            try await persist { try await target.send("FUNCTION", words) }
+        } catch let error as ClientError {
+            let isDeletion = words.first.map { Keyword($0) } == "delete"
+            guard !isDeletion || !error.message.contains("not found") else { return }
+            throw Failure.failed(
+                "stopped: the cluster rejected a function library (\(error)). Change or delete it "
+                    + "on the source, and run 'follow' again with --resync")
+        }
+    }
+
+    /// Reads the cluster's checkpoint.
+    func loadCheckpoint() async throws -> Checkpoint {
+        let checkpoint = try await persist { try await target.checkpoint(of: feed.number) }
+        try publish(checkpoint)
+        return checkpoint
     }
 
     func publish(_ checkpoint: Checkpoint) throws {

@@ -1,26 +1,19 @@
 internal import MartletClient
 internal import MartletFollowing
-internal import MartletObjects
 internal import MartletPlatform
-internal import MartletRDB
-internal import MartletRESP
 
 /// Compares keys of one database between one primary and the cluster.
 struct Comparison {
-    /// A key of the source.
-    private struct Reading {
-        let key: [UInt8]
-        let summary: KeySummary
-        /// Of its `DUMP`.
-        let size: Int
-        /// The primary's state at the moment of the read; nil unless that was asked for.
-        let info: SourceInfo?
+    struct Outcome {
+        var differences: [ClusterReader.Difference] = []
+        /// Keys that were written too often to tell.
+        var undecided: [[UInt8]] = []
     }
 
     /// A key that expires this soon after it was read may be gone when the other side is.
-    private static let marginMs: UInt64 = 2000
-    /// Of the values in one pipeline to the cluster. A larger collection is read in parts.
-    private static let pipelineSizeMax = 4 << 20
+    static let marginMs: UInt64 = 2000
+    /// For keys that are written while they are compared.
+    private static let looksMax = 5
 
     let migration: Migration
     let primary: Migration.Primary
@@ -28,154 +21,104 @@ struct Comparison {
     /// Of that database; nil if the cluster has none such.
     let client: Martlet?
     let isFollowed: Bool
-    /// Redis 6.2 reports and replicates TTLs, and not expiry times.
-    let hasRelativeTTLs: Bool
 
     private var toleranceMs: UInt64 {
-        hasRelativeTTLs ? Self.marginMs + UInt64(primary.shard.gapMsMax) : 0
+        primary.reader.hasRelativeTTLs ? Self.marginMs + UInt64(primary.shard.gapMsMax) : 0
     }
 
     /// The keys that differ when both sides are read without regard to the follower's lag.
     func suspects(among keys: [[UInt8]]) async throws -> [[UInt8]] {
-        try await compare(readSource(keys, withOffsets: false)).map(\.key)
+        try await compare(readSource(keys)).map(\.key)
     }
 
-    /// The keys that differ at the same offset of the stream, however often they are written.
-    func differences(among keys: [[UInt8]]) async throws -> [(key: [UInt8], reason: String)] {
+    /// Rules out the follower's lag.
+    func examine(_ suspects: [[UInt8]]) async throws -> Outcome {
+        guard !suspects.isEmpty else { return Outcome() }
+        guard isFollowed else {
+            return Outcome(differences: try await compare(readSource(suspects)))
+        }
+        guard !migration.state.scans else { return try await compareAfterCopying(suspects) }
+        var outcome = try await compareExactly(suspects)
         // The second look rules out a key that expired while the cluster was slow to answer.
-        try await compareExactly(compareExactly(keys).map(\.key))
+        for look in 1..<Self.looksMax where look == 1 || !outcome.undecided.isEmpty {
+            outcome = try await compareExactly(outcome.differences.map(\.key) + outcome.undecided)
+        }
+        return outcome
     }
 
     /// Holds the follower, reads each key together with the source's offset, and lets the follower
     /// advance to just that offset before it reads the key in the cluster.
-    private func compareExactly(_ keys: [[UInt8]]) async throws -> [(key: [UInt8], reason: String)]
-    {
-        guard !keys.isEmpty else { return [] }
-        guard isFollowed else { return try await compare(readSource(keys, withOffsets: true)) }
+    private func compareExactly(_ keys: [[UInt8]]) async throws -> Outcome {
+        guard !keys.isEmpty else { return Outcome() }
         let (spool, number) = (migration.spool, primary.shard.number)
         // Otherwise the follower would be held for as long as it lags.
-        try await migration.waitForFollower(
-            of: primary, toReach: primary.connection.info("replication"))
+        try await migration.waitForFollower(of: primary)
         try spool.hold(number, at: 0)
-        var (rest, found) = (try readSource(keys, withOffsets: true)[...], [([UInt8], String)]())
+        var (rest, outcome) = (try await readSource(keys, withOffsets: true)[...], Outcome())
         while let info = rest.first?.info {
             let group = rest.prefix { $0.info?.offset == info.offset }
             rest = rest.dropFirst(group.count)
             try spool.hold(number, at: info.offset)
             try await migration.waitForFollower(of: primary, toReach: info)
-            found += try await compare(Array(group)).map { ($0.key, $0.reason) }
+            let differences = try await compare(Array(group))
+            // The copies of stale keys may be ahead of that offset.
+            let stale = try spool.loadState()?.shards.first { $0.number == number }?.staleKeys ?? []
+            let unsure = Set(
+                stale.filter { $0.database == database }.map(\.name)
+                    + group.filter { !$0.isExact }.map(\.key))
+            outcome.differences += differences.filter { !unsure.contains($0.key) }
+            outcome.undecided += differences.map(\.key).filter(unsure.contains)
             guard try spool.applied(of: number).covers(0, of: primary.shard.generation) else {
                 throw Failure.failed(
                     "the follower has copied \(primary.shard.primary) again meanwhile")
             }
         }
         try spool.release(number)
-        return found
+        return outcome
     }
 
-    // MARK: The source
-
-    private func readSource(_ keys: [[UInt8]], withOffsets: Bool) throws -> [Reading] {
-        let connection = primary.connection
-        try connection.select(database)
-        let expiry = hasRelativeTTLs ? "PTTL" : "PEXPIRETIME"
-        try connection.send(
-            keys.flatMap { key -> [[any StoredValue]] in
-                let reads: [[any StoredValue]] = [["DUMP", key], [expiry, key], ["TIME"]]
-                return withOffsets
-                    ? [["MULTI"]] + reads + [["INFO", "replication"], ["EXEC"]] : reads
-            })
-        return try keys.map { key in
-            let names = ["DUMP", expiry, "TIME"]
-            var replies = try (withOffsets ? ["MULTI"] + names + ["INFO", "EXEC"] : names)
-                .map(connection.receive)
-            if withOffsets { replies = replies[replies.count - 1].elements }
-            let time = replies.dropFirst(2).first?.elements.compactMap {
-                $0.bulkText.flatMap { UInt64($0) }
+    /// Without offsets, a key differs if it stays the same in the source while the follower copies
+    /// it. One look would not do, since a key may have changed and changed back.
+    private func compareAfterCopying(_ keys: [[UInt8]]) async throws -> Outcome {
+        var (before, outcome) = (try await readSource(keys), Outcome())
+        for _ in 0..<Self.looksMax where !before.isEmpty {
+            let names = before.map(\.key)
+            let request = ScanRequest(keys: names.map { SourceKey($0, in: database) })
+            _ = try await migration.ask([primary], for: request)
+            let after = try await readSource(names)
+            let differences = try await compare(after)
+            let differing = Set(differences.map(\.key))
+            let pairs = zip(before, after).filter { differing.contains($1.key) }
+            before = []
+            for (old, new) in pairs {
+                if new.summary.difference(from: old.summary, toleranceMs: toleranceMs) == nil {
+                    before.append(new)
+                } else {
+                    outcome.undecided.append(new.key)
+                }
             }
-            guard let time, time.count == 2, !replies.contains(where: \.isError),
-                replies.count == (withOffsets ? 4 : 3)
-            else { throw connection.outage("\(key.quoted) cannot be read") }
-            let nowMs = time[0] &* 1000 &+ time[1] / 1000
-            var summary = Self.summary(of: replies[0].bulkBytes, horizonMs: nowMs + Self.marginMs)
-            summary.expiryMs = replies[1].integerValue.flatMap { UInt64(exactly: $0) }
-                .map { hasRelativeTTLs ? nowMs + $0 : $0 }
-            return Reading(
-                key: key, summary: summary, size: replies[0].bulkBytes?.count ?? 0,
-                info: withOffsets ? SourceInfo(replies[3]) : nil)
+            let steady = Set(before.map(\.key))
+            outcome.differences = differences.filter { steady.contains($0.key) }
         }
+        return outcome
     }
 
-    private static func summary(of payload: [UInt8]?, horizonMs: UInt64) -> KeySummary {
-        var summary = KeySummary(horizonMs: horizonMs)
-        guard let payload else { return summary }
-        guard let value = try? DumpPayload.decode(payload, sizeMax: .max) else {
-            return KeySummary(horizonMs: horizonMs, type: "value of an unsupported type")
-        }
-        summary.add(value)
-        return summary
-    }
-
-    // MARK: The cluster
-
-    private func compare(_ readings: [Reading]) async throws -> [(key: [UInt8], reason: String)] {
-        var (rest, found) = (readings[...], [(key: [UInt8], reason: String)]())
-        while !rest.isEmpty {
-            var size = 0
-            let fitting = rest.prefix {
-                size += $0.size
-                return size <= Self.pipelineSizeMax
-            }
-            let group = fitting.isEmpty ? rest.prefix(1) : fitting
-            rest = rest.dropFirst(group.count)
-            let copies = try await migration.retry { try await readCluster(group) }
-            for (reading, copy) in zip(group, copies) {
-                let reason = reading.summary.difference(from: copy, toleranceMs: toleranceMs)
-                if let reason { found.append((reading.key, reason)) }
+    private func readSource(_ keys: [[UInt8]], withOffsets: Bool = false) async throws
+        -> [SourceSummary]
+    {
+        var summaries: [SourceSummary] = []
+        try await primary.reader.read(keys, in: database, withOffsets: withOffsets) { readings in
+            for reading in readings {
+                summaries.append(try await SourceSummary(reading, marginMs: Self.marginMs))
             }
         }
-        return found
+        return summaries
     }
 
-    private func readCluster(_ readings: ArraySlice<Reading>) async throws -> [KeySummary] {
-        guard let client else {
-            return readings.map { KeySummary(horizonMs: $0.summary.horizonMs) }
+    private func compare(_ originals: [SourceSummary]) async throws -> [ClusterReader.Difference] {
+        try await migration.retry {
+            try await ClusterReader(client: client)
+                .differences(from: originals, toleranceMs: toleranceMs)
         }
-        if let first = readings.first, first.size > Self.pipelineSizeMax,
-            let summary = try await readInParts(first, with: client)
-        {
-            return [summary]
-        }
-        var pipeline = Pipeline()
-        for key in readings.map({ Key($0.key) }) {
-            try pipeline.command(words: ["DUMP", key], on: key, isRead: true)
-            try pipeline.command(words: ["PEXPIRETIME", key], on: key, isRead: true)
-        }
-        var copies: [KeySummary] = []
-        for (reading, (dump, expiry)) in zip(readings, try await client.execute(pipeline).pairs) {
-            if let error = expiry.error ?? dump.error {
-                // The value may be too large for one reply.
-                guard error.code == .invalid,
-                    let copy = try await readInParts(reading, with: client)
-                else { throw error }
-                copies.append(copy)
-                continue
-            }
-            var copy = Self.summary(
-                of: dump == .null ? nil : try dump.bytes, horizonMs: reading.summary.horizonMs)
-            copy.expiryMs = UInt64(exactly: try expiry.number)
-            copies.append(copy)
-        }
-        return copies
-    }
-
-    /// Nil unless the key is a collection.
-    private func readInParts(_ reading: Reading, with client: Martlet) async throws -> KeySummary? {
-        guard let key = try await CollectionReader(client: client, key: Key(reading.key)).read()
-        else { return nil }
-        var summary = KeySummary(horizonMs: reading.summary.horizonMs)
-        summary.expiryMs = key.deadlineMs
-        try await key.value.forEachPart { part, _ in summary.add(part) }
-        return summary
     }
 }

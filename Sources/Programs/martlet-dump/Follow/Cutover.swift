@@ -18,13 +18,18 @@ final class Cutover {
     /// The follower's lag at which the pause begins without trying for less.
     private static let lagNsGoal: UInt64 = 200_000_000
     private static let catchUpsMax = 10
+    /// For how long a source without a fence must have had no writes, at least.
+    private static let quietNs: UInt64 = 2_000_000_000
+    private static let quietCheckNs: UInt64 = 200_000_000
 
     private let migration: Migration
     private let pauseNsMax: UInt64
     private var record: CutoverRecord
+    private var primaries: [Migration.Primary] = []
 
     private var spool: Spool { migration.spool }
     private var fences: Bool { !migration.options.has("--no-fence") }
+    private var scans: Bool { migration.state.scans }
 
     init(_ migration: Migration) throws {
         self.migration = migration
@@ -61,6 +66,12 @@ final class Cutover {
         }
         record.stage = .finished
         try record.save(in: spool)
+        // A source that no longer answers has been stopped.
+        if let written = try? writtenPrimary() {
+            throw Failure.failed(
+                "the cluster accepts writes, but \(written) was written while it opened, and the "
+                    + "cluster lacks that: stop the source's writers. 'verify' names the keys")
+        }
         let pause = pauseMs.map { " Writes were paused for \($0) ms." } ?? ""
         say("Done: the cluster accepts writes.\(pause) Point the clients at it.")
         if !record.settings.isEmpty {
@@ -89,7 +100,8 @@ final class Cutover {
         } else {
             // An earlier run has sealed the checkpoints, but the source may have restarted since.
             startNs = SystemClock.monotonicNs()
-            try await confirmFence(of: migration.primaries(awaitsFollower: false), since: nil)
+            primaries = try await migration.primaries(awaitsFollower: false)
+            try confirmFence(since: nil)
         }
         migration.deadline = nil
         do {
@@ -105,21 +117,32 @@ final class Cutover {
     /// All that can be undone. Returns when the pause began.
     private func fenceAndSeal(_ target: Target) async throws -> UInt64 {
         if FileSystem.exists(spool.path(CutoverRecord.fileName)) { try await unseal(target) }
-        let primaries = try await migration.primaries(awaitsFollower: true)
+        primaries = try await migration.primaries(awaitsFollower: true)
         try checkSource(primaries)
-        try await Verifier(migration, target, primaries, isFollowed: true).recheck()
+        record.marks = fences ? [] : try readMarks()
+        let markedNs = SystemClock.monotonicNs()
+        // The final comparison covers that.
+        if !scans { try await Verifier(migration, target, primaries, isFollowed: true).recheck() }
         // It changes nothing, and shows that the topology can be changed.
         try await migration.retry { try await target.send("START") }
+        // The follower has warned if the cluster does not keep this record.
+        try? await target.save(MigrationRecord(exclusions: migration.state.exclusions))
         let replicas = fences ? primaries.flatMap(connectToReplicas) : []
         let servers = fences ? primaries.map(\.connection) + replicas : []
         let changes = try servers.map(plannedChanges)
-        try await catchUp(primaries)
+        if !scans {
+            try await requireQuiet(until: markedNs + Self.quietNs)
+            try await catchUp(primaries)
+        }
 
         try record.save(in: spool)
         let startNs = SystemClock.monotonicNs()
-        migration.deadline = (
-            startNs + pauseNsMax, .failed("the pause has become too long (see --pause-max)")
-        )
+        // A comparison takes long, and giving up would not restart the stopped writers.
+        if fences || !scans || migration.options.has("--pause-max") {
+            migration.deadline = (
+                startNs + pauseNsMax, .failed("the pause has become too long (see --pause-max)")
+            )
+        }
         for (server, settings) in zip(servers, changes) {
             server.timeoutMs = pauseNsMax / 1_000_000
             for (name, value, former) in settings {
@@ -128,20 +151,12 @@ final class Cutover {
             }
         }
         let ends = try primaries.map { try $0.connection.info("replication") }
-        for (primary, end) in zip(primaries, ends) {
-            try await migration.waitForFollower(of: primary, toReach: end)
-            // The source still sends deletions of expired keys. None may arrive after a client's
-            // write to the cluster.
-            try spool.hold(primary.shard.number, at: 0)
-            let sealed = try await migration.retry {
-                try await target.setSealed(true, shard: primary.shard.number)
-            }
-            guard sealed.covers(end.offset, of: primary.shard.generation) else {
-                throw Failure.failed(
-                    "the follower has copied \(primary.shard.primary) again meanwhile")
-            }
+        if scans {
+            try await compareAllKeys()
+            try await requireQuiet(until: markedNs + Self.quietNs)
         }
-        try confirmFence(of: primaries, since: ends)
+        try await seal(target, at: ends)
+        try confirmFence(since: ends)
         // It may have accepted writes before its fence.
         if let promoted = try replicas.first(where: { try $0.info("replication").isPrimary }) {
             throw Failure.failed("\(promoted.address) has become a primary during the cut-over")
@@ -149,7 +164,80 @@ final class Cutover {
         try migration.checkDeadline()
         record.stage = .opening
         try record.save(in: spool)
-        return startNs
+        return fences ? startNs : markedNs
+    }
+
+    private func seal(_ target: Target, at ends: [SourceInfo]) async throws {
+        for (primary, end) in zip(primaries, ends) {
+            if !scans { try await migration.waitForFollower(of: primary, toReach: end) }
+            // The source still sends deletions of expired keys. None may arrive after a client's
+            // write to the cluster.
+            try spool.hold(primary.shard.number, at: 0)
+            let sealed = try await migration.retry {
+                try await target.setSealed(true, shard: primary.shard.number)
+            }
+            guard sealed.covers(scans ? 0 : end.offset, of: primary.shard.generation) else {
+                throw Failure.failed(
+                    "the follower has copied \(primary.shard.primary) again meanwhile")
+            }
+        }
+    }
+
+    /// Has the scanners compare every key, and repair those that differ.
+    private func compareAllKeys() async throws {
+        say("Comparing all keys.")
+        let isWatched = fences || record.marks.allSatisfy { $0.hasWrites(since: $0) != nil }
+        // If the source does not count its writes, only a second comparison shows that they ended.
+        for round in 1...(isWatched ? 1 : 2) {
+            var checkedNs: UInt64 = 0
+            let responses = try await migration.ask(primaries, for: ScanRequest(keys: nil)) {
+                guard SystemClock.monotonicNs() > checkedNs + Self.quietCheckNs else { return }
+                checkedNs = SystemClock.monotonicNs()
+                if let written = try writtenPrimary() { throw Self.stillWritten(written) }
+            }
+            for (primary, response) in zip(primaries, responses) {
+                let address = primary.connection.address
+                if let difference = response.difference {
+                    throw try writtenPrimary().map(Self.stillWritten)
+                        ?? Failure.failed("the cluster differs from \(address): \(difference)")
+                }
+                guard round == 1 || response.repairedCount == 0 else {
+                    throw Self.stillWritten(address)
+                }
+                say(
+                    "Compared \(response.comparedCount) keys of \(address), and copied "
+                        + "\(response.repairedCount) again: no difference is left.")
+            }
+        }
+    }
+
+    // MARK: A source without a fence
+
+    private func readMarks() throws -> [WriteMark] {
+        try primaries.map { try $0.connection.info("everything").writeMark }
+    }
+
+    /// A primary that has been written since the cut-over began.
+    private func writtenPrimary() throws -> SocketAddress? {
+        guard !record.marks.isEmpty else { return nil }
+        return try zip(primaries, zip(readMarks(), record.marks))
+            .first { $1.0.hasWrites(since: $1.1) == true }?.0.connection.address
+    }
+
+    private static func stillWritten(_ address: SocketAddress) -> Failure {
+        .failed(
+            "\(address) is still being written: stop all its writers, also idle job workers, and "
+                + "run 'cutover' again")
+    }
+
+    private func requireQuiet(until endNs: UInt64) async throws {
+        while !fences {
+            let isOver = SystemClock.monotonicNs() >= endNs
+            if let written = try writtenPrimary() { throw Self.stillWritten(written) }
+            if isOver { return }
+            try migration.checkDeadline()
+            try await Task.sleep(for: .milliseconds(50))
+        }
     }
 
     // MARK: Before the pause
@@ -236,20 +324,26 @@ final class Cutover {
     }
 
     /// Throws if a server may have accepted a write after its last offset was read.
-    private func confirmFence(of primaries: [Migration.Primary], since ends: [SourceInfo]?) throws {
-        // Any other server may hang, and prolong the pause.
-        let current = try migration.source.discover(
-            known: migration.state.shards, first: primaries.first?.connection.address)
-        var isSame =
-            current.map(\.primary) == primaries.map(\.shard.primary)
-            && current.map(\.slots) == migration.state.shards.map(\.slots)
+    private func confirmFence(since ends: [SourceInfo]?) throws {
+        if let written = try writtenPrimary() {
+            throw ends == nil
+                ? Failure.failed("\(written) has been written since: run 'cutover' with --undo")
+                : Self.stillWritten(written)
+        }
+        var isSame = true
         for (index, primary) in primaries.enumerated() {
             let (connection, info) = (
                 primary.connection, try primary.connection.info("replication")
             )
+            // Each primary knows first of the slots that it has taken or given up. Any other server
+            // may hang, and prolong the pause.
+            let current = try migration.source.discover(
+                known: migration.state.shards, first: connection.address)
             let id = ends?[index].replicationID ?? primary.shard.replicationID
             isSame =
-                try isSame && info.isPrimary && info.replicationID == id
+                try isSame && current.map(\.primary) == primaries.map(\.shard.primary)
+                && current.map(\.slots) == migration.state.shards.map(\.slots)
+                && info.primary == nil && (info.replicationID == id || scans && ends == nil)
                 && !Source.isMigratingSlots(connection)
                 && (!fences || setting(Self.fence.name, of: connection) == Self.fence.value)
         }
@@ -340,7 +434,7 @@ final class Cutover {
 
 extension Error {
     /// Without the name of a `Failure`'s case.
-    fileprivate var text: String {
+    var text: String {
         if case .failed(let reason) = self as? Failure { reason } else { "\(self)" }
     }
 }

@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletFollowing
 internal import MartletPlatform
 
 /// How far a cut-over has got, and how to undo it. It is saved before each step that it describes.
@@ -24,6 +25,8 @@ struct CutoverRecord {
     var settings: [Setting] = []
     /// Whether the source may have accepted writes again after the cluster had opened.
     var isUndone = false
+    /// Of each primary when the cut-over began; none if the source is fenced.
+    var marks: [WriteMark] = []
 
     static func load(from spool: Spool) throws -> CutoverRecord? {
         try spool.load(fileName) { json in
@@ -37,7 +40,9 @@ struct CutoverRecord {
             guard let stage = json["stage"]?.string.flatMap(Stage.init), settings.count == all.count
             else { return nil }
             return CutoverRecord(
-                stage: stage, settings: settings, isUndone: json["undone"]?.bool == true)
+                stage: stage, settings: settings, isUndone: json["undone"]?.bool == true,
+                marks: json["marks"]?.elements.compactMap { $0.string.flatMap(WriteMark.init) }
+                    ?? [])
         }
     }
 
@@ -55,7 +60,7 @@ struct CutoverRecord {
         try spool.save(
             [
                 "stage": .string(stage.rawValue), "settings": settingsJSON,
-                "undone": .bool(isUndone),
+                "undone": .bool(isUndone), "marks": .array(marks.map { .string($0.text) }),
             ], as: Self.fileName)
     }
 }

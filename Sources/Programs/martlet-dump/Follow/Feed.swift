@@ -32,7 +32,8 @@ final class SharedState: Sendable {
     }
 }
 
-/// What connects one shard's `Receiver`, which fills the spool, with its `Applier`.
+/// What connects one shard's `Receiver`, which fills the spool, with its `Applier`; or its
+/// `Listener` with its `Scanner`.
 final class Feed: Sendable {
     struct Status {
         /// The generation of the files.
@@ -47,17 +48,22 @@ final class Feed: Sendable {
         var goal = BatchGoal()
         var isReceiving = true
         var isStopped = false
+        /// Whether the applier has met a command that only a full sync gets past.
+        var needsSnapshot = false
         /// Why the receiver has given up.
         var failure: (any Error)?
 
         // The rest is only shown.
         var applied = Checkpoint()
         var (keys, commands, messages, excluded) = (0, 0, 0, 0)
+        var reportedCommands: Set<String> = []
         var snapshotPercent = 0
         /// When the commands that are being applied arrived.
         var arrivalMs: UInt64 = 0
         var sourceProblem: String?
         var clusterProblem: String?
+        /// Nil unless the shard is followed by a `Scanner`.
+        var scan: Scanner.Status?
     }
 
     /// The most that the receiver writes at once, with room for framing.
@@ -90,6 +96,11 @@ final class Feed: Sendable {
 
     func update(_ change: (inout Status) throws -> Void) rethrows {
         try shared.withLock { try change(&$0) }
+    }
+
+    /// So that a command is reported once, however often the source runs it.
+    func isFirstReport(of command: String) -> Bool {
+        shared.withLock { $0.reportedCommands.insert(command).inserted }
     }
 
     func wakeApplier() { changes.continuation.yield() }

@@ -10,7 +10,8 @@ struct FeedReport {
     init(_ feed: Feed) { (address, status) = (feed.shard.primary, feed.status) }
 
     private var phase: String {
-        guard status.received != nil else { return "receiving" }
+        if status.scan != nil, !isCopied { return "scanning" }
+        guard status.received != nil || status.scan != nil else { return "receiving" }
         guard status.applied.generation == status.generation else { return "checking" }
         guard !status.applied.isSealed else { return "sealed" }
         return switch status.applied.position.phase {
@@ -20,11 +21,16 @@ struct FeedReport {
         }
     }
 
-    /// Of what has arrived in the spool.
+    private var isCopied: Bool { status.applied.covers(0, of: status.generation) }
+
+    /// Of what has arrived in the spool, or of what a scanner knows to have changed.
     private var lag: (bytes: Int, ms: Int)? {
-        guard let received = status.received, status.applied.covers(0, of: status.generation) else {
-            return nil
+        guard isCopied else { return nil }
+        if let scan = status.scan {
+            let sinceMs = scan.currentAtMs ?? scan.oldestPendingMs
+            return (0, sinceMs.map { max(0, Int(SystemClock.wallMs()) - Int($0)) } ?? 0)
         }
+        guard let received = status.received else { return nil }
         let bytes = max(0, received - status.applied.position.offset)
         let isKnown = bytes > 0 && status.arrivalMs > 0
         return (bytes, isKnown ? max(0, Int(SystemClock.wallMs()) - Int(status.arrivalMs)) : 0)
@@ -39,14 +45,25 @@ struct FeedReport {
     }
 
     var text: String {
+        let parts = status.scan.map(scanParts) ?? streamParts
+        return "\(address): \((parts + problems).joined(separator: ", "))".printable
+    }
+
+    private func scanParts(_ scan: Scanner.Status) -> [String] {
+        [phase] + (lag.map { ["lag \(scan.pendingCount) keys (\($0.ms) ms)"] } ?? []) + [
+            "\(status.keys) keys copied", "\(scan.passCount) passes",
+            "notifications \(scan.notifications)",
+        ]
+    }
+
+    private var streamParts: [String] {
         var parts = [lag == nil ? "\(phase) the snapshot" : phase]
         if lag == nil, status.received != nil { parts[0] += " (\(status.snapshotPercent)%)" }
         if let lag { parts.append("lag \(lag.bytes) bytes (\(lag.ms) ms)") }
         parts += ["\(status.keys) keys copied", "\(status.commands) commands applied"]
         if status.excluded > 0 { parts.append("\(status.excluded) keys or commands excluded") }
         if status.messages > 0 { parts.append("\(status.messages) messages not forwarded") }
-        parts.append("spool \(status.spoolSize) bytes")
-        return "\(address): \((parts + problems).joined(separator: ", "))".printable
+        return parts + ["spool \(status.spoolSize) bytes"]
     }
 
     var json: JSON {
@@ -59,6 +76,12 @@ struct FeedReport {
             "excluded": .integer(status.excluded), "messages": .integer(status.messages),
             "spool_bytes": .integer(status.spoolSize),
             "problems": .array(problems.map(JSON.string)),
+            "scan": status.scan.map {
+                [
+                    "passes": .integer($0.passCount), "pending_keys": .integer($0.pendingCount),
+                    "notifications": .string($0.notifications),
+                ]
+            } ?? .null,
         ]
     }
 }

@@ -23,6 +23,8 @@ struct FollowOptions: Sendable {
           --check               follow: only report what will not carry over; needs no spool
           --exclude PATTERN     follow: leave out these keys; repeatable, and kept in the spool
           --resync              follow: copy everything again, and forget earlier exclusions
+          --scan                follow: copy keys by SCAN, DUMP and keyspace notifications; the
+                                default for a source that refuses PSYNC or REPLCONF
           --spool-max BYTES     follow: bound the spool (default: half of the free space)
           --psync-command NAME  follow: the source's name for PSYNC
           --timeout SECONDS     verify, cutover: how long to wait without progress (default 60)
@@ -30,7 +32,8 @@ struct FollowOptions: Sendable {
                                 verify, cutover: no client writes to this unreachable server;
                                 repeatable
           --pause-max SECONDS   cutover: undo it if writes are refused for longer (default 10)
-          --no-fence            cutover: change nothing on the source, whose writers have stopped
+          --no-fence            cutover: change nothing on the source, whose writers have stopped;
+                                it fails if the source is written
           --undo                cutover: only restore the settings of the source
           --source-cacert FILE, --source-cert FILE, --source-key FILE, --source-sni NAME,
           --source-insecure     like the TLS options above, for a rediss:// source
@@ -43,7 +46,7 @@ struct FollowOptions: Sendable {
     private static let keptNames = clusterNames + sourceTLSNames + ["--spool-max"]
     private static let flags = [
         "--tls", "--insecure", "--source-insecure", "--json", "--check", "--resync", "--no-fence",
-        "--undo",
+        "--undo", "--scan",
     ]
     private static let numbers = ["--spool-max", "--timeout", "--pause-max"]
 
@@ -89,7 +92,8 @@ struct FollowOptions: Sendable {
 
     private var ownNames: [String] {
         switch action {
-        case .follow: ["--check", "--exclude", "--resync", "--spool-max", "--psync-command"]
+        case .follow:
+            ["--check", "--exclude", "--resync", "--scan", "--spool-max", "--psync-command"]
         case .verify: ["--timeout", "--assume-stopped"]
         case .cutover: ["--timeout", "--assume-stopped", "--pause-max", "--no-fence", "--undo"]
         }
@@ -105,6 +109,8 @@ struct FollowOptions: Sendable {
         case .cutover: return try await Cutover(Migration(self)).run()
         }
     }
+
+    var psyncCommand: String { value("--psync-command") ?? "PSYNC" }
 
     func has(_ name: String) -> Bool { values[name] != nil }
 

@@ -5,7 +5,8 @@ internal import MartletFollowing
 internal import MartletPlatform
 internal import Synchronization
 
-/// `martlet-dump follow`: a `Receiver` and an `Applier` for each primary of the source.
+/// `martlet-dump follow`: a `Receiver` and an `Applier` for each primary of the source, or a
+/// `Scanner` if the source refuses replicas.
 ///
 /// It can be killed at any moment. The cluster's checkpoints say what is applied, and the spool
 /// what has arrived.
@@ -15,6 +16,10 @@ final class Follower: Sendable {
     static let abandoned = Failure.failed(
         "the cluster no longer follows this spool's migration: to begin again, empty the cluster "
             + "and use a new spool")
+
+    private static let readOnlyAdvice =
+        "The cluster stays read-only: run 'follow' again to continue, or abandon the migration by "
+        + "sending it DFOLLOW STOP and FLUSHALL"
 
     private static let tickMs = 100
     private static let ticksPerReport = 20
@@ -30,6 +35,9 @@ final class Follower: Sendable {
     /// The slots of the source's primaries, as last seen.
     private let slotMap = Mutex<[KeySelection.Slots]>([])
 
+    /// The cluster, if this run has made it read-only.
+    private let startedTarget = Mutex<Target?>(nil)
+
     static func say(_ text: String) { CommandLineTool.write(text.printable + "\n", to: .error) }
 
     private var spool: Spool { state.spool }
@@ -40,10 +48,15 @@ final class Follower: Sendable {
         let lock = try spool.acquire(.follower)
         defer { withExtendedLifetime(lock) {} }
         StopSignals.watch {
-            say("Stopped. The cluster stays read-only: run 'follow' again to continue.")
+            say("Stopped. \(readOnlyAdvice).")
             _exit(0)
         }
-        try await Follower(options, spool).run()
+        let follower = try Follower(options, spool)
+        do {
+            try await follower.run()
+        } catch {
+            throw await follower.explain(error)
+        }
         say("The cut-over is complete.")
         return 0
     }
@@ -69,13 +82,13 @@ final class Follower: Sendable {
         let known = resyncs ? [] : state.current.shards
         if !known.isEmpty, source.url.description != state.current.url { try checkSameSource() }
         let target = try await Target(options, state.current)
-        var shards = try await inspectSource(known: known, target.limits)
+        var (shards, scans) = try await inspectSource(known: known, target.limits)
         // Before the options are kept.
         _ = try spoolShare(among: shards.count)
         let members = await target.members()
         try state.update { state in
             (state.url, state.options) = (source.url.description, options.kept)
-            state.members = members
+            (state.members, state.scans) = (members, scans)
             if resyncs {
                 state.retired += state.shards.map(\.number)
                 (state.shards, state.exclusions) = ([], [])
@@ -83,6 +96,7 @@ final class Follower: Sendable {
             state.exclusions += options.all("--exclude").filter { !state.exclusions.contains($0) }
         }
         if !state.current.hasStarted { try await start(target) }
+        try await recordExclusions(target)
         watch()
         while true {
             try await adopt(shards, target)
@@ -94,13 +108,23 @@ final class Follower: Sendable {
 
     /// Prints the first report. A migration that has begun waits for the end of an outage.
     private func inspectSource(known: [SpoolState.Shard], _ limits: ServerLimits) async throws
-        -> [Source.Shard]
+        -> ([Source.Shard], scans: Bool)
     {
+        let hasBegun = known.contains { $0.generation > 0 }
+        guard !hasBegun || state.current.scans || !options.has("--scan") else {
+            throw Failure.failed("the spool follows as a replica: use --scan with --resync")
+        }
         while true {
             do {
                 let shards = try source.discover(known: known)
-                try Preflight(source, shards, limits).print(asJSON: options.has("--json"))
-                return shards
+                var report = try Preflight(source, shards, limits)
+                if hasBegun {
+                    report.keepMethod(scans: state.current.scans)
+                } else {
+                    try report.chooseMethod(source, shards, options)
+                }
+                report.print(asJSON: options.has("--json"))
+                return (shards, report.scans)
             } catch let outage as SourceOutage where !known.isEmpty {
                 Self.say("Waiting for the source (\(outage)).")
                 try await Task.sleep(for: .milliseconds(2 * Self.watchMs))
@@ -135,6 +159,45 @@ final class Follower: Sendable {
             throw error
         }
         try state.update { $0.hasStarted = true }
+        startedTarget.withLock { $0 = target }
+    }
+
+    private func recordExclusions(_ target: Target) async throws {
+        let exclusions = state.current.exclusions
+        do {
+            try await target.save(MigrationRecord(exclusions: exclusions, isUnfinished: true))
+        } catch let error as ClientError {
+            // If this is not the cluster's follower, the first batch finds that out.
+            guard !exclusions.isEmpty, !error.isNotFollower else { return }
+            Self.say(
+                "Warning: the cluster has not recorded the exclusions (\(error)). Give the same "
+                    + "--exclude to a later 'mirror', which would otherwise delete those keys.")
+        }
+    }
+
+    /// Adds to a failure whether the cluster accepts writes. It does again if this run has made it
+    /// read-only, and has copied nothing.
+    private func explain(_ error: any Error) async -> any Error {
+        guard state.current.hasStarted, error.text != Self.abandoned.text else { return error }
+        var advice = Self.readOnlyAdvice
+        do {
+            if let target = startedTarget.withLock({ $0 }),
+                try state.current.shards.allSatisfy({
+                    try spool.applied(of: $0.number).generation == 0
+                })
+            {
+                try await target.requireEmpty(isExact: true)
+                // First, so that no later run takes the cluster for its own.
+                try state.update { $0.hasStarted = false }
+                // A cluster that cannot clear the record has not stored it either.
+                try? await target.save(MigrationRecord())
+                try await target.client.insist { try await target.send("STOP") }
+                advice = "Nothing was copied, and the cluster accepts writes again"
+            }
+        } catch {
+            Self.say("The cluster was not opened to writers: \(error.text).")
+        }
+        return Failure.failed("\(error.text). \(advice)")
     }
 
     // MARK: Shards
@@ -226,11 +289,17 @@ final class Follower: Sendable {
     private func follow(_ target: Target) async throws -> Ending {
         let share = try spoolShare(among: state.current.shards.count)
         let feeds = state.current.shards.map { Feed(shard: $0.number, state, sizeMax: share) }
-        for feed in feeds {
-            Receiver.start(feed, source, psyncCommand: options.value("--psync-command") ?? "PSYNC")
+        let scans = state.current.scans
+        for feed in feeds where !scans {
+            Receiver.start(feed, source, psyncCommand: options.psyncCommand)
         }
         let ending = try await withThrowingTaskGroup(of: Ending.self) { group in
-            for feed in feeds { group.addTask { try await Applier.run(feed, target) } }
+            for feed in feeds {
+                group.addTask { [source] in
+                    if scans { try await Scanner.run(feed, source, target) }
+                    try await Applier.run(feed, source, target)
+                }
+            }
             group.addTask { try await self.supervise(feeds) }
             defer { group.cancelAll() }
             return try await group.next() ?? .cutOver

@@ -10,7 +10,9 @@ final class Migration {
         let shard: SpoolState.Shard
         let replicas: [SocketAddress]
         let selection: KeySelection
-        let connection: SourceConnection
+        let reader: SourceReader
+
+        var connection: SourceConnection { reader.connection }
     }
 
     /// Set by SIGINT and SIGTERM during a cut-over. Every wait then fails.
@@ -37,7 +39,7 @@ final class Migration {
         source = try Source(url, self.options)
         timeoutNs = UInt64(min(options.number("--timeout") ?? 60, 1 << 24)) * 1_000_000_000
         lock = try spool.acquire(.tool)
-        try spool.removeFiles { $0.hasSuffix(".hold") }
+        try spool.removeFiles { $0.hasSuffix(".hold") || $0.hasSuffix(".request") }
     }
 
     /// Whether the cluster still follows this migration.
@@ -67,9 +69,7 @@ final class Migration {
             guard let (shard, _) = loading else { return nil }
             let sizes = try FileSystem.names(in: spool.directory).filter { $0.hasSuffix(".rdb") }
                 .map { FileSystem.size(of: spool.path($0)) }
-            return (
-                "the follower is copying the snapshot of \(shard.primary)", "\(applied)\(sizes)"
-            )
+            return ("the follower is copying the keys of \(shard.primary)", "\(applied)\(sizes)")
         }
         return try shards.map { shard in
             let known =
@@ -79,8 +79,43 @@ final class Migration {
             if awaitsFollower { try source.requireSolePrimary(connection, of: known) }
             return Primary(
                 shard: known, replicas: shard.replicas, selection: state.selection(of: known),
-                connection: connection)
+                reader: try SourceReader(connection))
         }
+    }
+
+    /// Waits until the follower has applied the writes that it can know of by now.
+    func waitForFollower(of primary: Primary) async throws {
+        if state.scans {
+            _ = try await ask([primary], for: ScanRequest(keys: []))
+        } else {
+            try await waitForFollower(of: primary, toReach: primary.connection.info("replication"))
+        }
+    }
+
+    /// Has the scanners of these primaries carry out a request, all at the same time.
+    ///
+    /// - Parameter meanwhile: is called while they work, and may end the wait by throwing.
+    func ask(_ primaries: [Primary], for request: ScanRequest, meanwhile: () throws -> Void = {})
+        async throws -> [ScanResponse]
+    {
+        for primary in primaries { try request.publish(in: spool, for: primary.shard.number) }
+        var responses: [ScanResponse] = []
+        for shard in primaries.map(\.shard) {
+            try await wait(pollMs: 2, needsFollower: true) {
+                try meanwhile()
+                let response = try ScanResponse.load(from: spool, of: shard.number)
+                if let response, response.token == request.token, response.isDone {
+                    responses.append(response)
+                    return nil
+                }
+                let nonce = try spool.applied(of: shard.number).nonce
+                return (
+                    "the follower is comparing the keys of \(shard.primary)",
+                    "\(response?.comparedCount ?? 0) \(nonce)"
+                )
+            }
+        }
+        return responses
     }
 
     /// Waits until the follower has applied what the primary had written when it reported `info`.

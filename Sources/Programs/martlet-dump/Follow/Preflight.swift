@@ -8,7 +8,12 @@ internal import MartletRESP
 /// What will not carry over from a source, as far as its servers can say without a snapshot.
 struct Preflight {
     /// What replicas, the members of a Redis Cluster and the follower send among themselves.
-    private static let replicationCommands = ["psync", "sync", "replconf"]
+    private static let replicationCommands = ["psync", "sync", "replconf", "trimslots", "asking"]
+    /// These come with Redis 8 or Valkey 9. Only their commands and keys show that they are used.
+    private static let bundledModules = [
+        "vectorset", "search", "timeseries", "ReJSON", "json", "bf", "lua",
+    ]
+    private static let listeningNs: UInt64 = 1_000_000_000
 
     private let limits: ServerLimits
     private var servers: [String] = []
@@ -17,6 +22,9 @@ struct Preflight {
     private var commands: [String: Int] = [:]
     private var limitFindings: [String] = []
     private var keys = Omissions()
+    private var notes: [String] = []
+    /// Whether the source is to be followed by a `Scanner`.
+    private(set) var scans = false
 
     /// `follow --check`, which also looks at every key. Returns the exit status.
     static func check(_ options: FollowOptions) async throws -> Int32 {
@@ -25,11 +33,15 @@ struct Preflight {
         let shards = try source.discover(known: [])
         let target = try await Target(options, SpoolState())
         var report = try Preflight(source, shards, target.limits)
+        try report.chooseMethod(source, shards, options)
         for shard in shards {
+            let reader = try SourceReader(source.connect(to: shard.primary))
+            if report.scans { try report.inspectNotifications(source, reader.connection) }
+            try await report.inspectAccess(source, shard.primary)
             try await report.inspectKeys(
-                source.connect(to: shard.primary),
-                KeySelection(slots: shard.slots, exclusions: options.all("--exclude")))
+                reader, KeySelection(slots: shard.slots, exclusions: options.all("--exclude")))
         }
+        try await report.inspect(target)
         report.print(asJSON: options.has("--json"))
         return report.findings.isEmpty ? 0 : 3
     }
@@ -49,18 +61,44 @@ struct Preflight {
         }
     }
 
+    /// For a migration that has begun.
+    mutating func keepMethod(scans: Bool) { self.scans = scans }
+
+    /// Follows as a replica if every primary allows that.
+    mutating func chooseMethod(_ source: Source, _ shards: [Source.Shard], _ options: FollowOptions)
+        throws
+    {
+        var reason = options.has("--scan") ? "--scan is given" : nil
+        for shard in shards where reason == nil {
+            reason = try source.refusalOfReplicas(
+                by: shard.primary, psyncCommand: options.psyncCommand)
+        }
+        guard let reason else { return }
+        scans = true
+        notes.append(
+            "Since \(reason), keys are copied by SCAN, DUMP and keyspace notifications. The "
+                + "cluster shows no consistent state before the cut-over, whose pause lasts "
+                + "as long as comparing all keys.")
+        for shard in shards {
+            let connection = try source.connect(to: shard.primary)
+            let info = try connection.info("everything")
+            guard !info.isOlder(than: 7), info["number_of_libraries"] != "0",
+                try connection.callIfAllowed("FUNCTION", "DUMP") == nil
+            else { continue }
+            limitFindings.append("function libraries: \(shard.primary) refuses FUNCTION DUMP")
+        }
+    }
+
     private mutating func note(_ info: SourceInfo, of address: SocketAddress) {
-        let keyCount = info.databases.reduce(0) { $0 + $1.keyCount }
-        servers.append("\(address): \(info.product), \(keyCount) keys")
-        // Valkey's Lua engine is a module.
-        modules.formUnion(
-            info.records("module").compactMap { $0.values["name"].map(String.init) }
-                .filter { $0 != "lua" })
-        for (name, values) in info.records("cmdstat_")
-        where CommandTable.find(Array(name.utf8)) == nil && !Self.replicationCommands.contains(name)
-            && !name.hasPrefix("cluster|")
+        servers.append("\(address): \(info.product), \(info.keyCount) keys")
+        modules.formUnion(info.records("module").compactMap { $0.values["name"].map(String.init) })
+        if let count = info["search_number_of_indexes"], count != "0" {
+            limitFindings.append("\(count) search indexes of \(address)")
+        }
+        for (name, calls) in info.calls
+        where calls > 0 && CommandTable.find(Array(name.utf8)) == nil
+            && !Self.replicationCommands.contains(name) && !name.hasPrefix("cluster|")
         {
-            guard let calls = values["calls"].flatMap({ Int($0) }), calls > 0 else { continue }
             commands[name.uppercased().replacing("|", with: " "), default: 0] += calls
         }
         for (number, count) in info.databases where number >= KeySelection.databaseCount {
@@ -72,33 +110,118 @@ struct Preflight {
         }
     }
 
-    private mutating func inspectKeys(_ connection: SourceConnection, _ selection: KeySelection)
+    // MARK: Only for --check
+
+    private mutating func inspect(_ target: Target) async throws {
+        do {
+            _ = try await target.checkpoint(of: 0)
+        } catch let error as ClientError where !error.isNotFollower {
+            limitFindings.append("anything: the cluster refuses DAPPLY (\(error))")
+        } catch is ClientError {
+            // The user may run it, and is not the follower yet.
+        }
+        do {
+            if try await target.follower() == nil { try await target.requireEmpty(isExact: false) }
+        } catch Failure.failed(let reason) {
+            limitFindings.append("anything: \(reason)")
+        }
+    }
+
+    private mutating func inspectAccess(_ source: Source, _ address: SocketAddress) async throws {
+        let reader = try SourceReader(source.connect(to: address))
+        if try reader.connection.callIfAllowed("CONFIG", "GET", "min-replicas-to-write") == nil {
+            notes.append(
+                "\(address) refuses CONFIG: stop its writers, and cut over with --no-fence."
+            )
+        }
+        do {
+            try await reader.read([Array("martlet-dump".utf8)], in: 0, withOffsets: !scans) { _ in }
+        } catch Failure.failed(let reason) {
+            limitFindings.append("keys that have to be read or verified: \(reason)")
+        } catch is SourceOutage {
+            // The key is in a slot of another primary, which is checked after the permissions.
+        }
+    }
+
+    /// Nothing is written to the source, so without `CONFIG` only its own writers can show this.
+    private mutating func inspectNotifications(_ source: Source, _ connection: SourceConnection)
+        throws
+    {
+        let address = connection.address
+        let advice =
+            "Only repeated passes find its changes. For less lag, set notify-keyspace-events to EA."
+        let subscription = try source.connect(to: address)
+        guard try Listener.subscribe(subscription) else {
+            return notes.append(
+                "\(address) refuses PSUBSCRIBE. Only repeated passes find its changes.")
+        }
+        let setting = try connection.callIfAllowed("CONFIG", "GET", "notify-keyspace-events")
+        if let flags = setting?.elements.last?.bulkText {
+            let areOn = flags.contains("A") && flags.contains(where: "EK".contains)
+            let state = areOn ? "are on." : "are off, or only partly on. " + advice
+            return notes.append("The keyspace notifications of \(address) \(state)")
+        }
+        let before = try connection.info("everything").writeMark
+        let endNs = SystemClock.monotonicNs() + Self.listeningNs
+        while SystemClock.monotonicNs() < endNs {
+            guard try subscription.receiveAny(withinMs: 100) == nil else {
+                return notes.append("The keyspace notifications of \(address) arrive.")
+            }
+        }
+        let isWritten = try connection.info("everything").writeMark.hasWrites(since: before)
+        notes.append(
+            isWritten == true
+                ? "\(address) is written, but sends no keyspace notifications. " + advice
+                : "\(address) is idle, so it is unknown whether it sends keyspace notifications.")
+    }
+
+    private mutating func inspectKeys(_ reader: SourceReader, _ selection: KeySelection)
         async throws
     {
-        let types = ["string", "list", "set", "zset", "hash", "stream", "none"]
-        for (database, _) in try connection.info("keyspace").databases {
-            try await connection.scan(database) { page in
+        for (database, _) in try reader.connection.info("keyspace").databases {
+            try await reader.connection.scan(database) { page in
                 let names = page.filter(selection.includes)
-                try connection.send(
-                    names.flatMap { [["TYPE", $0], ["STRLEN", $0], ["MEMORY", "USAGE", $0]] })
-                for name in names {
-                    guard case .simple(let type) = try connection.receive("TYPE") else { continue }
-                    let length = try connection.receiveAny().integerValue ?? 0
-                    let usage = try connection.receive("MEMORY").integerValue ?? 0
-                    if !types.contains(type) {
+                let facts = try zip(reader.types(of: names), reader.sizes(of: names))
+                var doubtful: [[UInt8]] = []
+                for (name, (type, size)) in zip(names, facts) {
+                    if !SourceReader.supports(type: type) {
                         keys.note("module type \(type)", name: name)
-                    } else if length > limits.valueSizeMax || name.count > KeyRequest.keySizeMax
-                        || type != "string" && usage > limits.collectionSizeMax
-                    {
+                    } else if name.count > KeyRequest.keySizeMax {
                         keys.note(Applier.tooLarge, name: name)
+                    } else if !limits.surelyHolds(type: type, size: size) {
+                        doubtful.append(name)
                     }
+                }
+                try await reader.read(doubtful, in: database) { readings in
+                    for reading in readings { try await inspect(reading) }
                 }
             }
         }
     }
 
+    /// Decides as the follower will.
+    private mutating func inspect(_ reading: SourceReader.Reading) async throws {
+        switch reading.contents {
+        case .absent: break
+        case .unsupported(let type): keys.note(type, name: reading.key)
+        case .value(let value):
+            let write = try await ValueWrite(value, key: reading.key, expiryMs: nil, limits)
+            if write == nil { keys.note(Applier.tooLarge, name: reading.key) }
+        }
+    }
+
+    // MARK: The report
+
+    private var allNotes: [String] {
+        // Valkey's Lua engine is a module.
+        modules.filter { Self.bundledModules.contains($0) && $0 != "lua" }.sorted().map {
+            "The built-in module \($0) matters only if its commands or keys are listed."
+        } + notes
+    }
+
     private var findings: [String] {
-        modules.sorted().map { "module \($0): its commands, keys and indexes" }
+        modules.subtracting(Self.bundledModules).sorted()
+            .map { "module \($0): its commands, keys and indexes" }
             + commands.sorted { $0.key < $1.key }.map {
                 "command \($0), which Martlet lacks: served \($1) \($1 == 1 ? "time" : "times")"
             } + limitFindings + keys.lines.map { "keys, " + $0.dropFirst("Skipped ".count) }
@@ -109,6 +232,8 @@ struct Preflight {
             let json: JSON = [
                 "sources": .array(servers.map(JSON.string)),
                 "will_not_carry_over": .array(findings.map(JSON.string)),
+                "method": .string(scans ? "scan" : "replication"),
+                "notes": .array(allNotes.map(JSON.string)),
                 "value_bytes_max": .integer(limits.valueSizeMax),
                 "collection_bytes_max": .integer(limits.collectionSizeMax),
             ]
@@ -120,6 +245,7 @@ struct Preflight {
                 + "\(KeyRequest.keySizeMax) bytes, strings and elements of \(limits.valueSizeMax) "
                 + "bytes, collections of \(limits.collectionSizeMax) bytes.")
         lines.append("Never copied: users, settings, cached scripts and pub/sub messages.")
+        lines += allNotes
         lines.append(findings.isEmpty ? "Nothing else was found." : "Will not carry over:")
         lines += findings.map { "  " + $0 }
         CommandLineTool.write(lines.map { $0.printable + "\n" }.joined())

@@ -60,16 +60,18 @@ final class Receiver {
         _ = try connection.receive("REPLCONF")
         _ = try connection.receiveAny()
         let shard = feed.shard
-        let (id, offset) = shard.hasSnapshot ? (shard.replicationID, writer.offset + 1) : ("?", -1)
+        let continues = shard.hasSnapshot && !feed.status.needsSnapshot
+        let (id, offset) = continues ? (shard.replicationID, writer.offset + 1) : ("?", -1)
         try connection.send([[psyncCommand, id, offset]])
     }
 
-    /// Returns when the follower stops, or the shard has another primary.
+    /// Returns when the follower stops, the shard has another primary, or needs a snapshot.
     private func replicate(from connection: SourceConnection) throws {
         try requestStream(connection)
         var (parser, isStreaming) = (SyncParser(), false)
         var heardNs = SystemClock.monotonicNs()
         while !feed.status.isStopped, feed.shard.primary == connection.address {
+            if isStreaming, feed.status.needsSnapshot { return }
             let isFull = isStreaming && feed.isFull
             feed.update { $0.isWaitingForSpace = isFull }
             if isFull {
@@ -117,7 +119,7 @@ final class Receiver {
             if let id { try feed.state.update(shard: feed.number) { $0.replicationID = id } }
             isStreaming = true
         case .restarted(let id, let offset):
-            if feed.shard.hasSnapshot {
+            if feed.shard.hasSnapshot, !feed.status.needsSnapshot {
                 Follower.say(
                     "\(connection.address) cannot continue at offset \(writer.offset), so its keys "
                         + "are copied again. A larger repl-backlog-size can avoid that.")

@@ -143,4 +143,20 @@ struct Source: Sendable {
         let nodes = try connection.call("CLUSTER", "NODES").bulkText ?? ""
         return nodes.contains("->-") || nodes.contains("-<-")
     }
+
+    /// Why the server would refuse a replica; nil if it would not.
+    func refusalOfReplicas(by address: SocketAddress, psyncCommand: String) throws -> String? {
+        let connection = try connect(to: address)
+        guard try connection.callIfAllowed("REPLCONF", "capa", "psync2") != nil else {
+            return "\(address) refuses REPLCONF"
+        }
+        // A server that allows it still starts no sync, because a reply is pending and the offset
+        // is no number.
+        try connection.send([["PING"], [psyncCommand, "?", "probe"]])
+        _ = try connection.receiveAny()
+        guard case .error(let text) = try connection.receiveAny() else { return nil }
+        if text.contains("pending output") || text.contains("not an integer") { return nil }
+        if let outage = connection.problem(text, of: "PSYNC") as? SourceOutage { throw outage }
+        return "\(address) refuses PSYNC"
+    }
 }

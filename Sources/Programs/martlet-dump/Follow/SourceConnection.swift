@@ -18,12 +18,15 @@ final class SourceConnection {
         "LOADING", "BUSY", "NOMASTERLINK", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "MOVED", "ASK",
     ]
 
+    private static let budgetAgeNsMax: UInt64 = 1_000_000_000
+
     let address: SocketAddress
     let socket: BlockingSocket
     /// For one reply, or for sending a pipeline.
     var timeoutMs: UInt64
     private var parser: ReplyParser
     private var database: UInt64 = 0
+    private var measured: (budget: ReadBudget, ns: UInt64)?
 
     init(to address: SocketAddress, _ url: RedisURL, tls: TLSClient?, timeoutMs: UInt64) throws {
         (self.address, self.timeoutMs) = (address, timeoutMs)
@@ -70,11 +73,23 @@ final class SourceConnection {
     /// The next reply, also if it is an error.
     func receiveAny() throws -> Reply {
         while true {
-            switch parser.next() {
-            case .reply(let reply): return reply
-            case .needMore: parser.append(try receiveBytes())
-            case .failed: throw Failure.failed("\(address) does not reply like a Redis")
-            }
+            if let reply = try nextReply() { return reply }
+            parser.append(try receiveBytes())
+        }
+    }
+
+    /// Nil if no whole reply has arrived in that time.
+    func receiveAny(withinMs ms: Int32) throws -> Reply? {
+        if let reply = try nextReply() { return reply }
+        if socket.isReadable(withinMs: ms) { parser.append(try receiveBytes()) }
+        return try nextReply()
+    }
+
+    private func nextReply() throws -> Reply? {
+        switch parser.next() {
+        case .reply(let reply): return reply
+        case .needMore: return nil
+        case .failed: throw Failure.failed("\(address) does not reply like a Redis")
         }
     }
 
@@ -89,6 +104,19 @@ final class SourceConnection {
     func call(_ name: String, _ arguments: any StoredValue...) throws -> Reply {
         try send([[name] + arguments])
         return try receive(name)
+    }
+
+    /// Nil if the server lacks the command, or denies it.
+    func callIfAllowed(_ words: any StoredValue...) throws -> Reply? {
+        try send([words])
+        return try receiveIfAllowed()
+    }
+
+    func receiveIfAllowed() throws -> Reply? {
+        let reply = try receiveAny()
+        guard case .error(let text) = reply else { return reply }
+        if let outage = problem(text, of: "") as? SourceOutage { throw outage }
+        return nil
     }
 
     func outage(_ reason: String) -> SourceOutage {
@@ -121,16 +149,46 @@ final class SourceConnection {
         SourceInfo(try call("INFO", section))
     }
 
+    /// How much may be asked of the server at once, by the memory that it has left.
+    func budget() throws -> ReadBudget {
+        let nowNs = SystemClock.monotonicNs()
+        if let measured, nowNs < measured.ns + Self.budgetAgeNsMax { return measured.budget }
+        let budget = ReadBudget(freeBytes: try info("memory").freeBytes)
+        measured = (budget, nowNs)
+        return budget
+    }
+
+    /// Sends one command with a short reply for each key, in pipelines within the budget.
+    func ask(
+        about keys: [[UInt8]], _ command: ([UInt8]) -> [any StoredValue],
+        receive: () throws -> Reply?
+    ) throws -> [Reply?] {
+        try budget().groups(of: keys, size: \.count).flatMap { group in
+            try send(group.map(command))
+            return try group.map { _ in try receive() }
+        }
+    }
+
+    /// Those of the keys that the database lacks.
+    func missing(among keys: [[UInt8]], in database: UInt64) throws -> [[UInt8]] {
+        guard !keys.isEmpty else { return [] }
+        try select(database)
+        let replies = try ask(about: keys, { ["EXISTS", $0] }, receive: { try receive("EXISTS") })
+        return zip(keys, replies).filter { $1 == .integer(0) }.map(\.0)
+    }
+
     /// Passes the keys of a database to `body`, in pages. A key can occur twice.
     func scan(_ database: UInt64, _ body: ([[UInt8]]) async throws -> Void) async throws {
-        var cursor = DatabaseReader.firstCursor
+        var (cursor, count) = (DatabaseReader.firstCursor, ReadBudget.firstNameCount)
         repeat {
             try select(database)
-            let parts = try call("SCAN", cursor, "COUNT", 200).elements
+            let parts = try call("SCAN", cursor, "COUNT", count).elements
             guard parts.count == 2, let next = parts[0].bulkBytes else {
                 throw Failure.failed("\(address) does not reply to SCAN like a Redis")
             }
-            try await body(parts[1].elements.compactMap(\.bulkBytes))
+            let names = parts[1].elements.compactMap(\.bulkBytes)
+            count = try budget().nameCount(after: count, size: names.reduce(0) { $0 + $1.count })
+            try await body(names)
             cursor = next
         } while cursor != DatabaseReader.firstCursor
     }

@@ -1,3 +1,4 @@
+internal import MartletFollowing
 internal import MartletPlatform
 internal import MartletRESP
 
@@ -37,6 +38,20 @@ struct SourceInfo {
     var replicationID: String { self["master_replid"] ?? "" }
     var offset: Int { self["master_repl_offset"].flatMap { Int($0) } ?? 0 }
 
+    /// Up to `maxmemory`; nil if there is no such limit.
+    var freeBytes: Int? {
+        guard let limit = self["maxmemory"].flatMap({ Int($0) }), limit > 0 else { return nil }
+        return limit - (self["used_memory"].flatMap { Int($0) } ?? 0)
+    }
+
+    /// How often each command has run.
+    var calls: [(name: String, count: Int)] {
+        records("cmdstat_").map { ($0.suffix, $0.values["calls"].flatMap { Int($0) } ?? 0) }
+    }
+
+    /// Of `INFO everything`.
+    var writeMark: WriteMark { WriteMark(field: { self[$0] }, calls: calls) }
+
     /// Whether the server continues the stream with this replication ID.
     func continues(_ id: String) -> Bool { id == replicationID || id == self["master_replid2"] }
 
@@ -56,6 +71,8 @@ struct SourceInfo {
             UInt64(suffix).map { ($0, values["keys"].flatMap { Int($0) } ?? 0) }
         }
     }
+
+    var keyCount: Int { databases.reduce(0) { $0 + $1.keyCount } }
 
     private static func address(_ host: String?, _ port: String?) -> SocketAddress? {
         guard let host, let port = port.flatMap({ UInt16($0) }), port > 0 else { return nil }

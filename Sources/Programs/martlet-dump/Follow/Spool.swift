@@ -9,6 +9,7 @@ internal import MartletPlatform
 ///     SHARD.GENERATION.OFFSET     a segment of the stream: see `SpoolWriter`
 ///     SHARD.applied               a checkpoint whose writes are all readable
 ///     SHARD.hold                  an offset that the follower must not pass
+///     SHARD.request, .response    `ScanRequest` and `ScanResponse`
 ///     differences.json            what the last `verify` has found
 ///     cutover.json                `CutoverRecord`
 ///     follower.lock, tool.lock    held by `follow`, and by `verify` or `cutover`

@@ -22,6 +22,8 @@ struct SpoolState: Sendable, Equatable {
         var sweptCount = 0
         /// The longest gap in the stream, and so the most that a relative TTL has been extended.
         var gapMsMax = 0
+        /// See `StaleKeys`. A key is listed before the checkpoint passes a command that is skipped.
+        var staleKeys: [SourceKey] = []
     }
 
     private static let version = 1
@@ -35,6 +37,8 @@ struct SpoolState: Sendable, Equatable {
     var exclusions: [String] = []
     /// Whether the cluster has been found empty while it was following.
     var hasStarted = false
+    /// Whether the source is followed by a `Scanner`, rather than as its replica.
+    var scans = false
     var shards: [Shard] = []
     var lastNumber = 0
     /// Shards that are no longer followed, and whose checkpoints may not be sealed yet.
@@ -52,7 +56,7 @@ struct SpoolState: Sendable, Equatable {
             "options": .object(options.sorted { $0.key < $1.key }.map { .init($0, JSON($1)) }),
             "members": JSON(members), "exclusions": JSON(exclusions), "started": .bool(hasStarted),
             "shards": .array(shards.map(\.json)), "last_number": .integer(lastNumber),
-            "retired": .array(retired.map(JSON.integer)),
+            "retired": .array(retired.map(JSON.integer)), "scans": .bool(scans),
         ]
     }
 
@@ -65,6 +69,7 @@ struct SpoolState: Sendable, Equatable {
         for member in json["options"]?.members ?? [] { options[member.name] = member.value.strings }
         (members, exclusions) = (json["members"]?.strings ?? [], json["exclusions"]?.strings ?? [])
         retired = json["retired"]?.elements.compactMap(\.integer) ?? []
+        scans = json["scans"]?.bool == true
         shards = all.compactMap(Shard.init)
         guard shards.count == all.count else { return nil }
     }
@@ -78,7 +83,7 @@ extension SpoolState.Shard {
             "replicas": JSON(replicas.map(\.description)), "generation": .integer(generation),
             "replication_id": .string(replicationID), "snapshot_offset": .integer(snapshotOffset),
             "has_snapshot": .bool(hasSnapshot), "swept": .integer(sweptCount),
-            "gap_ms_max": .integer(gapMsMax),
+            "gap_ms_max": .integer(gapMsMax), "stale_keys": .array(staleKeys.map(\.json)),
         ]
     }
 
@@ -86,7 +91,9 @@ extension SpoolState.Shard {
         let names = ["number", "generation", "snapshot_offset", "swept", "gap_ms_max"]
         let numbers = names.compactMap { json[$0]?.integer }.filter { $0 >= 0 }
         let ranges = json["slots"]?.elements.map { $0.elements.compactMap(\.integer) } ?? []
-        guard numbers.count == names.count, ranges.allSatisfy({ $0.count == 2 && $0[0] <= $0[1] }),
+        let stale = (json["stale_keys"]?.elements ?? []).map(SourceKey.init)
+        guard !stale.contains(nil), numbers.count == names.count,
+            ranges.allSatisfy({ $0.count == 2 && $0[0] <= $0[1] }),
             let primary = json["primary"]?.string.flatMap({ SocketAddress($0) }),
             let id = json["replication_id"]?.string, let hasSnapshot = json["has_snapshot"]?.bool
         else { return nil }
@@ -94,7 +101,19 @@ extension SpoolState.Shard {
             number: numbers[0], slots: ranges.map { $0[0]...$0[1] }, primary: primary,
             replicas: json["replicas"]?.strings.compactMap { SocketAddress($0) } ?? [],
             generation: numbers[1], replicationID: id, snapshotOffset: numbers[2],
-            hasSnapshot: hasSnapshot, sweptCount: numbers[3], gapMsMax: numbers[4])
+            hasSnapshot: hasSnapshot, sweptCount: numbers[3], gapMsMax: numbers[4],
+            staleKeys: stale.compactMap(\.self))
+    }
+}
+
+extension SourceKey {
+    var json: JSON { [.exact(database), .string(name.percentEncoded)] }
+
+    init?(_ json: JSON) {
+        guard let database = json.elements.first?.integer.flatMap({ UInt64(exactly: $0) }),
+            let name = json.elements.last?.string.flatMap({ [UInt8](percentEncoded: $0) })
+        else { return nil }
+        self.init(name, in: database)
     }
 }
 

@@ -87,10 +87,11 @@ final class SpoolWriter {
         (generation, self.offset, lastArrivalMs) = (generation + 1, offset, SystemClock.wallMs())
         try feed.state.update(shard: feed.number) {
             ($0.generation, $0.replicationID, $0.snapshotOffset) = (generation, id, offset)
-            ($0.hasSnapshot, $0.gapMsMax) = (false, 0)
+            ($0.hasSnapshot, $0.gapMsMax, $0.staleKeys) = (false, 0, [])
         }
         feed.update {
             ($0.generation, $0.received, $0.segments, $0.spoolSize) = (generation, nil, [], 0)
+            $0.needsSnapshot = false
         }
         feed.wakeApplier()
         try removeFiles(except: nil)

@@ -65,6 +65,10 @@ struct Target: Sendable {
         _ = try await client.command(words: ["DFOLLOW", action, id] + arguments)
     }
 
+    func save(_ record: MigrationRecord) async throws {
+        try await client.insist { try await send("EXCLUDE", [Array(record.text.utf8)]) }
+    }
+
     // MARK: Checkpoints
 
     /// Runs the commands if the shard's checkpoint is `from`. Returns the checkpoint afterwards.

@@ -39,6 +39,8 @@ final class Verifier {
     private let infos: [SourceInfo]
     private var listed: [Difference] = []
     private var (keyCount, differenceCount) = (0, 0)
+    /// Keys that were written too often to be compared.
+    private var undecided = Omissions()
     private var saidNs = SystemClock.monotonicNs()
 
     /// Returns the exit status.
@@ -69,16 +71,17 @@ final class Verifier {
         if migration.options.has("--json") {
             let json: JSON = [
                 "keys": .integer(keyCount), "difference_count": .integer(differenceCount),
-                "differences": differences,
+                "differences": differences, "not_compared": undecided.json,
             ]
             CommandLineTool.write(json.text + "\n")
         } else {
             let noun = differenceCount == 1 ? "difference" : "differences"
             let verdict = differenceCount == 0 ? "no difference" : "\(differenceCount) \(noun)"
-            let lines = listed.map { "Different: \($0.text)\n" }
+            let lines =
+                listed.map { "Different: \($0.text)\n" } + undecided.lines.map { $0 + "\n" }
             CommandLineTool.write(lines.joined() + "Compared \(keyCount) keys: \(verdict).\n")
         }
-        return differenceCount == 0 ? 0 : 1
+        return differenceCount > 0 ? 1 : undecided.isPartial ? 3 : 0
     }
 
     /// Throws if a key that the last `verify` has reported still differs.
@@ -112,7 +115,7 @@ final class Verifier {
     private func comparison(_ index: Int, _ database: UInt64, _ client: Martlet?) -> Comparison {
         Comparison(
             migration: migration, primary: primaries[index], database: database, client: client,
-            isFollowed: isFollowed, hasRelativeTTLs: infos[index].isOlder(than: 7))
+            isFollowed: isFollowed)
     }
 
     private func withComparison(
@@ -127,8 +130,14 @@ final class Verifier {
     }
 
     private func confirm(_ suspects: [[UInt8]], _ comparison: Comparison) async throws {
-        for (key, reason) in try await comparison.differences(among: suspects) {
+        let outcome = try await comparison.examine(suspects)
+        for (key, reason) in outcome.differences {
             note(Difference(database: comparison.database, key: key, reason: reason))
+        }
+        let scans = migration.state.scans
+        for key in outcome.undecided {
+            let reason = "written while it was compared" + (scans ? "; 'cutover' compares it" : "")
+            undecided.note(reason, name: key, isIntended: scans)
         }
         guard SystemClock.monotonicNs() > saidNs + Self.reportNs else { return }
         saidNs = SystemClock.monotonicNs()
@@ -151,14 +160,8 @@ final class Verifier {
     private func findExtraKeys(in database: Int) async throws {
         try await target.scan(database) { page, client in
             for (index, primary) in primaries.enumerated() {
-                let (keys, connection) = (
-                    page.filter(primary.selection.includes), primary.connection
-                )
-                guard !keys.isEmpty else { continue }
-                try connection.select(UInt64(database))
-                try connection.send(keys.map { ["EXISTS", $0] })
-                let missing = try keys.filter { _ in try connection.receive("EXISTS") == .integer(0)
-                }
+                let missing = try primary.connection.missing(
+                    among: page.filter(primary.selection.includes), in: UInt64(database))
                 try await confirm(missing, comparison(index, UInt64(database), client))
             }
         }
@@ -172,12 +175,14 @@ final class Verifier {
         func libraries(in payload: [UInt8]?) throws -> [[UInt8]] {
             try FunctionPayload.decode(payload ?? [], sizeMax: .max, countMax: .max)
         }
-        let before = try libraries(in: primary.connection.call("FUNCTION", "DUMP").bulkBytes)
-        guard !before.isEmpty else { return }
-        if isFollowed {
-            try await migration.waitForFollower(
-                of: primary, toReach: primary.connection.info("replication"))
+        guard let payload = try primary.connection.callIfAllowed("FUNCTION", "DUMP") else {
+            return Follower.say(
+                "Warning: \(primary.shard.primary) denies FUNCTION DUMP, so its function libraries "
+                    + "are not compared.")
         }
+        let before = try libraries(in: payload.bulkBytes)
+        guard !before.isEmpty else { return }
+        if isFollowed { try await migration.waitForFollower(of: primary) }
         let copies = try await migration.retry {
             try await libraries(in: target.client.command("FUNCTION", "DUMP", isRead: true).bytes)
         }

@@ -15,6 +15,7 @@ final class KeyCopier {
     private let source: Databases
     private let target: MirrorTarget
     private let options: Options
+    let spared: SparedKeys
     private(set) var copiedCount = 0
     private(set) var deletedCount = 0
     /// Whether the target lacks something that it cannot store.
@@ -22,8 +23,8 @@ final class KeyCopier {
     /// Large collections that changed while they were read, and have to be copied again.
     var unsettled: [ChangedKey] = []
 
-    init(from source: Databases, to target: MirrorTarget, _ options: Options) {
-        (self.source, self.target, self.options) = (source, target, options)
+    init(from source: Databases, to target: MirrorTarget, _ options: Options, sparing: SparedKeys) {
+        (self.source, self.target, self.options, spared) = (source, target, options, sparing)
     }
 
     private func reader(of database: Int) throws -> DatabaseReader {
@@ -42,16 +43,29 @@ final class KeyCopier {
         }
     }
 
+    /// Those in which only the target has keys, as after an import of just some databases.
+    func unusedDatabases() async throws -> [Int] {
+        var unused: [Int] = []
+        for database in target.databases.sorted() where database < source.count {
+            let all = DatabaseReader(
+                client: try source.client(of: database), database: database, pattern: "*",
+                wholeSizeMax: options.wholeSizeMax)
+            if try await !all.hasKeys() { unused.append(database) }
+        }
+        return unused
+    }
+
     /// Makes the target equal to the cluster within the scopes.
     func copyAll(_ scopes: [Scope], progress: () -> Void) async throws {
-        (unsettled, isPartial) = ([], false)
+        (unsettled, isPartial, spared.omissions) = ([], false, Omissions())
         for database in options.database.map({ [$0] }) ?? Array(0..<source.count) {
             let prefixes = scopes.filter { $0.database ?? database == database }.map(\.prefix)
             guard !prefixes.isEmpty else { continue }
             let isIncluded = { (key: Key) in prefixes.contains { key.bytes.starts(with: $0) } }
             // First, so that the target never needs memory for both.
             try await target.scan(database, matching: options.pattern) { names in
-                try await deleteAbsent(names.filter(isIncluded), in: database)
+                try await deleteAbsent(
+                    names.filter(isIncluded).filter(spared.mayBeStale), in: database)
                 progress()
             }
             var cursor = DatabaseReader.firstCursor
@@ -68,7 +82,8 @@ final class KeyCopier {
         var pipeline = Pipeline()
         for name in names { try pipeline.command(words: ["EXISTS", name], on: name, isRead: true) }
         let responses = try await source.client(of: database).insist(on: pipeline)
-        try await delete(zip(names, responses).filter { $1 == .integer(0) }.map(\.0), in: database)
+        let absent = zip(names, responses).filter { $1 == .integer(0) }.map(\.0)
+        try await delete(spared.deletable(among: absent, in: database, of: target), in: database)
     }
 
     private func delete(_ names: [Key], in database: Int) async throws {
@@ -77,6 +92,7 @@ final class KeyCopier {
     }
 
     private func copy(_ names: [Key], in database: Int) async throws {
+        let names = names.filter(spared.allowsCopy)
         var absent = Set(names)
         try await reader(of: database).read(names) { keys in
             var writes: [MirrorTarget.Write] = []
@@ -97,7 +113,8 @@ final class KeyCopier {
     }
 
     private func copy(_ key: LargeKey, in database: Int) async throws {
-        if key.hasChanged {
+        // A field's expiry counts as a change too, and may never end. A write is reported again.
+        if key.hasChanged, !key.value.outline.hasFieldExpiry {
             guard unsettled.count < Self.unsettledMax else {
                 throw Failure.failed(
                     "over \(Self.unsettledMax) large collections change faster than they are read")

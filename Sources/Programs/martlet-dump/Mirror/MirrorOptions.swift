@@ -10,9 +10,13 @@ struct MirrorOptions: Equatable {
         those of the target that the cluster lacks. URL is redis://[USER[:PASSWORD]@]HOST[:PORT], or
         rediss:// for TLS. The password may also be in MARTLET_TARGET_PASSWORD, or in the file that
         MARTLET_TARGET_PASSWORD_FILE names. '--match' and '--database' select fewer keys.
+        It spares keys that may exist only in the target: those that 'follow' has excluded, those
+        that the cluster cannot hold, and those of a database that is empty in the cluster at first.
 
           --state FILE          where the cursor is kept (default: mirror-HOST-PORT.json)
           --once                exit as soon as the target is current
+          --exclude PATTERN     neither write nor delete these keys; repeatable
+          --force               spare only the keys of --exclude
           --target-cacert FILE  trust these CAs for the target, not the system's
           --target-cert FILE    the client certificate for the target
           --target-key FILE     its private key
@@ -24,6 +28,8 @@ struct MirrorOptions: Equatable {
 
     private(set) var statePath: String?
     private(set) var stopsWhenCurrent = false
+    private(set) var exclusions: [String] = []
+    private(set) var isForced = false
     private var tls = ToolTLSOptions()
 
     /// Returns false if the option is not one of these.
@@ -34,6 +40,10 @@ struct MirrorOptions: Equatable {
         }
         if word == "--once" {
             stopsWhenCurrent = true
+        } else if word == "--force" {
+            isForced = true
+        } else if word == "--exclude" {
+            exclusions.append(try value())
         } else if word == "--state" {
             statePath = try value()
         } else if word.hasPrefix(Self.targetPrefix),

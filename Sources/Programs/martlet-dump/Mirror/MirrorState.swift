@@ -5,21 +5,29 @@ internal import MartletPlatform
 
 /// How far a mirror has come, in the file that it continues from.
 ///
-///     {"version": 1, "cursor", "selection", "target", "unsettled": [[database, key]], "partial"}
+///     {"version": 1, "cursor", "selection", "target", "unsettled": [[database, key]], "partial",
+///      "exclusions", "spared_databases", "spares", "servers", "replication_id"}
 struct MirrorState: Equatable {
     private static let version = 1
     private static let sizeMax = 256 << 20
 
-    /// The target has every change before it, except for `unsettled`.
-    var cursor: ChangeCursor
+    /// The target has every change before it, except for `unsettled`. Nil until a full copy ends.
+    var cursor: ChangeCursor?
     /// The options that select keys.
-    let selection: String
+    var selection = ""
     /// See `MirrorTarget.identity`.
-    let target: String
+    var target = ""
     /// Large collections that were written to while they were read.
-    var unsettled: [ChangedKey]
+    var unsettled: [ChangedKey] = []
     /// See `KeyCopier.isPartial`.
-    var isPartial: Bool
+    var isPartial = false
+    /// The patterns that a follower has excluded. `FLUSHALL` makes the cluster forget them.
+    var exclusions: [String] = []
+    /// Those in which only the target had keys when the first copy began.
+    var sparedDatabases: [Int] = []
+    /// Whether the target differs from the cluster in keys that were spared.
+    var sparesKeys = false
+    var servers = TargetServers()
 
     /// Nil if there is no such file.
     static func load(from path: String) throws -> MirrorState? {
@@ -39,14 +47,24 @@ struct MirrorState: Equatable {
             return ChangedKey(Key(key), in: database)
         }
         return MirrorState(
-            cursor: ChangeCursor(rawValue: cursor), selection: selection, target: target,
-            unsettled: keys, isPartial: json["partial"]?.bool == true)
+            cursor: cursor.isEmpty ? nil : ChangeCursor(rawValue: cursor), selection: selection,
+            target: target, unsettled: keys, isPartial: json["partial"]?.bool == true,
+            exclusions: json["exclusions"]?.elements.compactMap(\.string) ?? [],
+            sparedDatabases: json["spared_databases"]?.elements.compactMap(\.integer) ?? [],
+            sparesKeys: json["spares"]?.bool == true,
+            servers: TargetServers(
+                addresses: json["servers"]?.elements.compactMap(\.string) ?? [],
+                replicationID: json["replication_id"]?.string ?? ""))
     }
 
     func save(to path: String) throws {
         let json: JSON = [
-            "version": .integer(Self.version), "cursor": .string(cursor.rawValue),
+            "version": .integer(Self.version), "cursor": .string(cursor?.rawValue ?? ""),
             "selection": .string(selection), "target": .string(target), "partial": .bool(isPartial),
+            "exclusions": .array(exclusions.map(JSON.string)), "spares": .bool(sparesKeys),
+            "spared_databases": .array(sparedDatabases.map(JSON.integer)),
+            "servers": .array(servers.addresses.map(JSON.string)),
+            "replication_id": .string(servers.replicationID),
             "unsettled": .array(
                 unsettled.map { [.integer($0.database), .string($0.key.bytes.percentEncoded)] }),
         ]

@@ -1,9 +1,19 @@
 internal import MartletClient
 internal import MartletEssentials
+internal import MartletFollowing
 internal import MartletHashSlots
 internal import MartletObjects
 internal import MartletPlatform
 internal import MartletRDB
+internal import MartletRESP
+
+/// Where to look for a mirror's target when the server in its URL has failed over.
+struct TargetServers: Equatable {
+    /// Primaries and replicas.
+    var addresses: [String] = []
+    /// Of the primary of a target that is no cluster. Its successor must continue that history.
+    var replicationID = ""
+}
 
 /// The Redis or Valkey that a mirror writes to: one server, or the primaries of a cluster.
 final class MirrorTarget {
@@ -12,7 +22,7 @@ final class MirrorTarget {
 
     private struct Primary {
         let address: String
-        let info: [String: String]
+        let info: SourceInfo
     }
 
     private struct Connection: Hashable {
@@ -20,21 +30,39 @@ final class MirrorTarget {
         let database: Int
     }
 
-    private static let scanCount = 1000
+    private static let candidatesMax = 64
+    /// Of a write that must fit the target's free memory. A cache makes room for smaller ones.
+    private static let checkedSizeMin = 4 << 20
+    /// A replica may be detached some time before its primary stops.
+    private static let formerServerNsMax: UInt64 = 60_000_000_000
 
     private let configuration: Martlet.Configuration
     private let sourceID: String
     private var clients: [Connection: Martlet] = [:]
     private var primaries: [Primary] = []
+    /// The primary, or the member of a cluster that is asked for its slots.
+    private var seed: String
+    /// When each was last named as a part of the target.
+    private var seenNs: [String: UInt64] = [:]
+    private var replicationID: String
     /// The primary of each slot; empty unless the target is a cluster.
     private var slots: [String?] = []
     private(set) var version = RDBVersion.redis5
     private var listpacks = ListpackFormat.old
 
     /// - Parameter sourceID: of the cluster that is mirrored.
-    init(_ configuration: Martlet.Configuration, sourceID: String) {
+    init(_ configuration: Martlet.Configuration, sourceID: String, known: TargetServers) {
         (self.configuration, self.sourceID) = (configuration, sourceID)
+        (seed, replicationID) = (configuration.nodes[0], known.replicationID)
+        note(known.addresses)
     }
+
+    var servers: TargetServers {
+        TargetServers(addresses: seenNs.keys.sorted(), replicationID: replicationID)
+    }
+
+    /// Those that had keys at the last `refresh`.
+    var databases: Set<Int> { Set(primaries.flatMap(\.info.databases).map { Int($0.number) }) }
 
     var address: String { configuration.nodes[0] }
 
@@ -43,21 +71,14 @@ final class MirrorTarget {
 
     /// Reads the primaries and their versions again.
     func refresh() async throws {
-        let seed = try await primary(at: address)
-        guard seed.info["cluster_id"] != sourceID else {
-            throw Failure.failed("the target is a node of the cluster that is to be mirrored")
-        }
-        var found = [seed]
-        slots = []
-        if seed.info["cluster_enabled"] == "1" {
-            found = []
-            for address in try await readSlots() { found.append(try await primary(at: address)) }
-        }
+        let found = try await findPrimaries()
+        let nowNs = SystemClock.monotonicNs()
+        seenNs = seenNs.filter { nowNs < $0.value + Self.formerServerNsMax }
         primaries = found
         let formats = found.map { Self.format(of: $0.info) }
         (version, listpacks) = formats.min { $0.0.number < $1.0.number } ?? (.redis5, .old)
         for (connection, client) in clients
-        where connection.address != address
+        where connection.address != seed
             && !found.contains(where: { $0.address == connection.address })
         {
             clients[connection] = nil
@@ -68,7 +89,7 @@ final class MirrorTarget {
     /// Throws if slots have moved since `refresh`, or are moving: a scan can miss their keys.
     func requireSteadySlots() async throws {
         guard case let before = slots, !before.isEmpty else { return }
-        _ = try await readSlots()
+        _ = try await readSlots(at: seed)
         var isSteady = slots == before
         for primary in primaries {
             let nodes = try await call(["CLUSTER", "NODES"], at: primary.address).text ?? ""
@@ -79,39 +100,95 @@ final class MirrorTarget {
         }
     }
 
-    private func primary(at address: String) async throws -> Primary {
-        var info: [String: String] = [:]
-        for line in try await call(["INFO"], at: address).text?.split(whereSeparator: \.isNewline)
-            ?? []
-        {
-            let parts = line.split(separator: ":", maxSplits: 1).map(String.init)
-            if parts.count == 2 { info[parts[0]] = parts[1] }
+    private func note(_ addresses: [String]) {
+        for address in addresses { seenNs[address] = SystemClock.monotonicNs() }
+    }
+
+    /// Asks the last seed, then the URL's server, and then the others that are known.
+    private func findPrimaries() async throws -> [Primary] {
+        var (candidates, tried) = ([seed, address] + servers.addresses, [String]())
+        var problem: (any Error)?
+        while !candidates.isEmpty, tried.count < Self.candidatesMax {
+            let candidate = candidates.removeFirst()
+            guard !tried.contains(candidate) else { continue }
+            tried.append(candidate)
+            let server: Primary
+            var addresses: [String] = []
+            do {
+                server = try await primary(at: candidate)
+                guard server.info["cluster_id"] != sourceID else {
+                    throw Failure.failed(
+                        "the target is a node of the cluster that is to be mirrored")
+                }
+                if server.info.isCluster { addresses = try await readSlots(at: candidate) }
+            } catch let error as ClientError {
+                problem = problem ?? error
+                continue
+            }
+            if let primary = server.info.primary, !server.info.isCluster {
+                candidates.insert("\(primary)", at: 0)
+                guard replicationID.isEmpty else { continue }
+                throw Failure.failed(
+                    "the target \(candidate) is a replica: name its primary, \(primary), in the URL"
+                )
+            }
+            let isKnown = candidate == address || candidate == seed
+            if !addresses.isEmpty, isKnown || replicationID.isEmpty {
+                adopt(seed: candidate)
+                var found: [Primary] = []
+                for address in addresses { found.append(try await primary(at: address)) }
+                return found
+            }
+            guard !server.info.isCluster,
+                isKnown || !replicationID.isEmpty && server.info.continues(replicationID)
+            else { continue }
+            adopt(seed: candidate)
+            (slots, replicationID) = ([], server.info.replicationID)
+            note([candidate] + server.info.replicas.map(\.description))
+            return [server]
         }
-        return Primary(address: address, info: info)
+        throw problem
+            ?? ClientError(
+                .tryAgain, "the target \(address) has no primary that is known to succeed it",
+                .notDone)
+    }
+
+    private func adopt(seed new: String) {
+        if new != seed { RedisMirror.report("continuing with \(new) in place of \(seed)") }
+        seed = new
+    }
+
+    private func primary(at address: String) async throws -> Primary {
+        let info = try await call(["INFO"], at: address).bytes
+        return Primary(address: address, info: SourceInfo(.bulk(info)))
     }
 
     /// Returns the primaries' addresses, ascending.
-    private func readSlots() async throws -> [String] {
+    private func readSlots(at seed: String) async throws -> [String] {
         slots = Array(repeating: nil, count: slotCount)
         var addresses: Set<String> = []
-        for range in try await call(["CLUSTER", "SLOTS"], at: address).list {
+        for range in try await call(["CLUSTER", "SLOTS"], at: seed).list {
             let (first, last) = (try range.item(0).number, try range.item(1).number)
-            let (host, port) = (try range.item(2).item(0).text, try range.item(2).item(1).number)
             guard 0 <= first, first <= last, last < slotCount else {
                 throw Failure.failed("the target's CLUSTER SLOTS has an invalid range")
             }
-            // Without a host, it is the one that was asked.
-            let name =
-                host.flatMap { $0.isEmpty ? nil : $0.contains(":") ? "[\($0)]" : $0 }
-                ?? String(address[..<(address.lastIndex(of: ":") ?? address.endIndex)])
-            let primary = "\(name):\(port)"
+            let servers = try range.list.dropFirst(2).map { server in
+                // Without a host, it is the one that was asked.
+                let host =
+                    try server.item(0).text.flatMap {
+                        $0.isEmpty ? nil : $0.contains(":") ? "[\($0)]" : $0
+                    } ?? String(seed[..<(seed.lastIndex(of: ":") ?? seed.endIndex)])
+                return "\(host):\(try server.item(1).number)"
+            }
+            guard let primary = servers.first else { continue }
+            note(servers)
             for slot in Int(first)...Int(last) { slots[slot] = primary }
             addresses.insert(primary)
         }
         return addresses.sorted()
     }
 
-    private static func format(of info: [String: String]) -> (RDBVersion, ListpackFormat) {
+    private static func format(of info: SourceInfo) -> (RDBVersion, ListpackFormat) {
         func isAtLeast(_ field: String, _ version: Int...) -> Bool {
             let found = (info[field] ?? "").split(separator: ".").compactMap { Int($0) }
             return !found.lexicographicallyPrecedes(version)
@@ -145,19 +222,67 @@ final class MirrorTarget {
     /// Each key may occur once.
     func write(_ writes: [Write], in database: Int) async throws {
         let groups = Dictionary(grouping: writes) {
-            slots.isEmpty ? address : slots[Int(slot(of: $0[1]))]
+            slots.isEmpty ? seed : slots[Int(slot(of: $0[1]))]
         }
         for (address, writes) in groups {
             guard let address else {
                 throw ClientError(.clusterDown, "a slot of the target has no primary", .notDone)
             }
-            var pipeline = Pipeline()
-            for words in writes { try pipeline.command(words: words) }
-            let responses = try await client(address, database).execute(pipeline)
-            for case (let words, .error(let error)) in zip(writes, responses) {
-                throw failure(error, writing: Key(words[1]))
+            let budget = budget(of: address)
+            for writes in budget.groups(of: writes, size: Self.size) {
+                if Self.size(of: writes[0]) > Self.checkedSizeMin {
+                    try await requireRoom(for: writes[0], at: address)
+                }
+                var pipeline = Pipeline()
+                for words in writes { try pipeline.command(words: words) }
+                let responses = try await client(address, database).execute(pipeline)
+                for case (let words, .error(let error)) in zip(writes, responses) {
+                    throw failure(error, writing: Key(words[1]))
+                }
             }
         }
+    }
+
+    private static func size(of write: Write) -> Int { write.reduce(0) { $0 + $1.count } }
+
+    private func budget(of address: String) -> ReadBudget {
+        ReadBudget(freeBytes: primaries.first { $0.address == address }?.info.freeBytes)
+    }
+
+    /// While a `RESTORE` runs, the server holds its payload, the new value and the old one.
+    private func requireRoom(for write: Write, at address: String) async throws {
+        let info = try await primary(at: address).info
+        let needed = Self.size(of: write) * (write[0] == "SET".storedBytes ? 1 : 2)
+        guard let free = info.freeBytes, free < needed, info["maxmemory_policy"] != "noeviction"
+        else { return }
+        throw Failure.failed(
+            "writing \(write[1].quoted) needs \(needed) bytes at the target \(address), which "
+                + "would evict other keys: raise its maxmemory, or use --exclude")
+    }
+
+    /// Each key's type, and its size in the target's memory. Nil if the user may not ask.
+    func describe(_ keys: [Key], in database: Int) async throws -> [Key: (type: String, size: Int)]?
+    {
+        var found: [Key: (type: String, size: Int)] = [:]
+        let groups = Dictionary(grouping: keys) {
+            slots.isEmpty ? seed : slots[Int(slot(of: $0.bytes))]
+        }
+        for (address, keys) in groups {
+            var pipeline = Pipeline()
+            for key in keys {
+                try pipeline.command(words: ["TYPE", key], isRead: true)
+                try pipeline.command(words: ["MEMORY", "USAGE", key, "SAMPLES", 0], isRead: true)
+            }
+            let responses = try await client(address ?? seed, database).execute(pipeline).pairs
+            for (key, (type, size)) in zip(keys, responses) {
+                if let error = type.error ?? size.error {
+                    if error.code == .invalid || error.code.rawValue == "NOPERM" { return nil }
+                    throw failure(error, writing: key)
+                }
+                found[key] = (type.text ?? "", size == .null ? 0 : Int(try size.number))
+            }
+        }
+        return found
     }
 
     /// Passes the names of all keys that match to `take`, a page at a time.
@@ -165,11 +290,12 @@ final class MirrorTarget {
         async throws
     {
         for primary in primaries where primary.info["db\(database)"] != nil {
-            var cursor = DatabaseReader.firstCursor
+            var (cursor, count) = (DatabaseReader.firstCursor, ReadBudget.firstNameCount)
             repeat {
                 let page = try await call(
-                    ["SCAN", cursor, "COUNT", Self.scanCount, "MATCH", pattern],
+                    ["SCAN", cursor, "COUNT", count, "MATCH", pattern],
                     at: primary.address, in: database)
+                count = budget(of: primary.address).nameCount(after: count, size: page.size)
                 try await take(page.item(1).list.map { Key(try $0.bytes) })
                 cursor = try page.item(0).bytes
             } while cursor != DatabaseReader.firstCursor

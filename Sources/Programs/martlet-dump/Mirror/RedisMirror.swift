@@ -14,17 +14,22 @@ final class RedisMirror {
     private static let retryPauseSecondsMax = 10
     /// With `--once`. Otherwise there is no limit.
     private static let failuresMax = 5
+    /// With `--once`: of the pages that are read before their keys are copied.
+    private static let pagesMax = 20
     /// Besides the errors that the client calls retryable.
     private static let transientCodes: Set<ClientError.Code> = Set(
         [.disconnected, .timedOut, .busy, .noQuorum, .tryAgain, .clusterDown]
-            + ["LOADING", "BUSY", "MOVED", "ASK", "MASTERDOWN"].map(ClientError.Code.init))
+            + ["LOADING", "BUSY", "MOVED", "ASK", "MASTERDOWN", "READONLY"].map(
+                ClientError.Code.init))
 
     private let options: Options
     private let source: Databases
     private let target: MirrorTarget
     private let copier: KeyCopier
     private let statePath: String
-    private var state: MirrorState?
+    private var state: MirrorState
+    /// What the file has; nil if there is none yet.
+    private var saved: MirrorState?
     private var reported = (ns: SystemClock.monotonicNs(), text: "")
 
     init(_ configuration: Martlet.Configuration, _ options: Options) async throws {
@@ -34,19 +39,44 @@ final class RedisMirror {
         }
         let address = url.address.map { $0.isLetter || $0.isNumber || $0 == "." ? $0 : "-" }
         statePath = options.mirror.statePath ?? "mirror-\(String(address)).json"
-        state = try MirrorState.load(from: statePath)
+        saved = try MirrorState.load(from: statePath)
+        state = saved ?? MirrorState()
         // Fallback nodes could deny a key that its primaries have reported.
         var configuration = configuration
         configuration.consistency = Consistency(r: .quorum, pr: .quorum)
         self.options = options
         source = try await Databases(configuration)
         target = MirrorTarget(
-            try options.mirror.configuration(for: url), sourceID: source.clusterID)
-        copier = KeyCopier(from: source, to: target, options)
-        copier.isPartial = state?.isPartial == true
+            try options.mirror.configuration(for: url), sourceID: source.clusterID,
+            known: state.servers)
+        if options.mirror.isForced {
+            state.sparedDatabases = []
+        } else {
+            state.exclusions = try await Set(state.exclusions + Self.exclusions(of: source))
+                .sorted()
+        }
+        // The mirror's user need not have `CONFIG GET`.
+        let limits = (try? await ServerLimits(of: source.client)) ?? .assumed
+        copier = KeyCopier(
+            from: source, to: target, options, sparing: SparedKeys(options.mirror, state, limits))
+        copier.isPartial = state.isPartial
         if copier.isPartial {
             Self.report("warning: hash fields have lost their TTLs at the target")
         }
+    }
+
+    private static func exclusions(of source: Databases) async throws -> [String] {
+        let record = try await MigrationRecord.load(from: source.client)
+        guard !source.isFollowing, !record.isUnfinished else {
+            throw Failure.failed(
+                "the cluster's migration from a Redis has not been cut over, so that Redis may "
+                    + "have keys that the cluster lacks: if the target has none, add --force")
+        }
+        if !record.exclusions.isEmpty {
+            let patterns = record.exclusions.map { Array($0.utf8).quoted }.joined(separator: ", ")
+            report("leaving alone the keys that 'follow' has excluded: \(patterns)")
+        }
+        return record.exclusions
     }
 
     static func report(_ text: String) {
@@ -77,48 +107,76 @@ final class RedisMirror {
         }
         let summary: JSON = [
             "copied": .integer(copier.copiedCount), "deleted": .integer(copier.deletedCount),
-            "partial": .bool(copier.isPartial),
+            "partial": .bool(copier.isPartial || state.sparesKeys),
+            "spared": copier.spared.omissions.json,
         ]
-        CommandLineTool.write((options.wantsJSON ? summary.text : "Current: \(counts).") + "\n")
-        return !copier.isPartial
+        let text = "Current\(state.sparesKeys ? ", except for the spared keys" : ""): \(counts)."
+        CommandLineTool.write((options.wantsJSON ? summary.text : text) + "\n")
+        return !copier.isPartial && !state.sparesKeys
     }
 
     private var selection: String {
-        "\(options.database.map(String.init) ?? "*") \(options.pattern)"
+        let mirror = options.mirror
+        let words =
+            [options.database.map(String.init) ?? "*", options.pattern]
+            + mirror.exclusions.map { "--exclude \($0)" } + (mirror.isForced ? ["--force"] : [])
+        return words.joined(separator: " ")
     }
 
-    /// Returns whether the target was found to be current.
+    /// Returns whether the target was found to be current: it has the keys of all changes up to
+    /// the end of the stream.
+    ///
+    /// That is not checked again after the copy. Reading a hash makes the cluster remove its
+    /// expired fields, which the stream reports, so the stream may never be empty then.
     private func step() async throws -> Bool {
-        guard let before = state else {
+        guard var cursor = state.cursor else {
             try await copyAll()
             return false
         }
-        let page = try await source.client.readChanges(
-            after: before.cursor, matching: options.pattern,
-            timeout: options.mirror.stopsWhenCurrent ? .zero : Self.wait)
-        try await target.refresh()
-        guard before.target == target.identity, before.selection == selection else {
-            let hasRestarted = before.target != target.identity
-            try forgetCursor(
-                because: hasRestarted
-                    ? "the target has restarted or been replaced" : "other keys are selected")
-            return false
+        let isOnce = options.mirror.stopsWhenCurrent
+        var (keys, isAtEnd) = ([ChangedKey](), false)
+        for _ in 0..<(isOnce ? Self.pagesMax : 1) where !isAtEnd {
+            let page = try await source.client.readChanges(
+                after: cursor, matching: options.pattern, timeout: isOnce ? .zero : Self.wait)
+            isAtEnd = page.keys.isEmpty && page.cursor == cursor
+            (keys, cursor) = (keys + page.keys, page.cursor)
         }
-        copier.unsettled = before.unsettled
-        try await copier.copy(page.keys)
-        var after = before
-        (after.cursor, after.unsettled) = (page.cursor, copier.unsettled)
-        after.isPartial = copier.isPartial
-        if after != before { try after.save(to: statePath) }
-        state = after
+        guard try await isTargetSame() else { return false }
+        copier.unsettled = state.unsettled
+        try await copier.copy(keys)
+        try save(cursor)
         reportIfDue()
-        return after == before && after.unsettled.isEmpty
+        guard isOnce, isAtEnd, state.unsettled.isEmpty else { return false }
+        return try await isTargetSame()
+    }
+
+    private func isTargetSame() async throws -> Bool {
+        try await target.refresh()
+        if state.target != target.identity {
+            try forgetCursor(because: "the target has restarted or been replaced")
+        } else if state.selection != selection {
+            try forgetCursor(because: "other keys are selected")
+        }
+        return state.cursor != nil
+    }
+
+    private func save(_ cursor: ChangeCursor?) throws {
+        let omissions = copier.spared.omissions
+        if omissions.isPartial, !state.sparesKeys, cursor != nil {
+            for line in omissions.lines { Self.report(line) }
+            Self.report("warning: the target differs in those keys; --force overrules that")
+        }
+        (state.cursor, state.unsettled) = (cursor, copier.unsettled)
+        (state.isPartial, state.servers) = (copier.isPartial, target.servers)
+        state.sparesKeys = cursor != nil && (state.sparesKeys || omissions.isPartial)
+        if state != saved { try state.save(to: statePath) }
+        saved = state
     }
 
     private func forgetCursor(because reason: String) throws {
         Self.report("copying all keys again: \(reason)")
         // A copy that is interrupted must not be continued from the old cursor.
-        if state.take() != nil { try FileSystem.removeFile(statePath) }
+        if saved != nil { try save(nil) }
     }
 
     private func copyAll() async throws {
@@ -135,13 +193,16 @@ final class RedisMirror {
         }
         Self.report("copying \(names.joined(separator: ", ")) to \(target.address)")
         try await target.requireSteadySlots()
+        if saved == nil {
+            state.sparedDatabases =
+                options.mirror.isForced ? [] : try await copier.unusedDatabases()
+            copier.spared.databases = state.sparedDatabases
+            try save(nil)
+        }
         try await copier.copyAll(scopes, progress: reportIfDue)
         try await target.requireSteadySlots()
-        let copied = MirrorState(
-            cursor: cursor, selection: selection, target: target.identity,
-            unsettled: copier.unsettled, isPartial: copier.isPartial)
-        try copied.save(to: statePath)
-        state = copied
+        (state.selection, state.target) = (selection, target.identity)
+        try save(cursor)
         Self.report("\(counts); following changes")
     }
 
