@@ -7,7 +7,7 @@ from typing import Callable
 
 from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
-from . import follow, latency, outage, regions, replicated
+from . import follow, latency, migration, outage, regions, replicated
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -274,6 +274,8 @@ SECTIONS = {
     "cache": Section("a bounded keyspace beside Redis' allkeys-lru", cache.measure),
     "backup": Section("the rate, pause and size of backups", backup.measure),
     "follow": Section("martlet-dump follow: rate, memory and the pause at cut-over", follow.measure),
+    "managed": Section("Sidekiq leaves a Redis that denies PSYNC and CONFIG", migration.managed),
+    "migration-load": Section("a Redis' memory during follow, verify and mirror", migration.load),
     "memory": Section("memory with a million values, and the time to start", memory),
     "ycsb": Section("YCSB A, B, C, D and F on three nodes", ycsb),
     "types": Section(
