@@ -361,7 +361,8 @@ class Mirror(Case):
             time_ms = start_ms + 50 * number
             pipeline.execute_command("HPEXPIREAT", "hash", time_ms, "FIELDS", 1, number)
             if number % 100 == 99:
-                pipeline.execute()
+                # A busy node may reject some of them.
+                pipeline.execute(raise_on_error=False)
         url = f"redis://{HOST}:{port}"
         self.sandbox.run(*self.mirror, "--once", "--whole-max", "4096", url, status=3)
         self.assertEqual(call(self.node.client, "HGET", "hash", 2399), b"v")
