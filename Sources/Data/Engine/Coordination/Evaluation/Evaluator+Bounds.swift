@@ -21,6 +21,8 @@ extension Evaluator {
 
     /// Notes the use of the key. Refuses a write that adds data to a full bound, or that would make
     /// its key larger than the whole bound.
+    ///
+    /// A follower's writes are replication, and no eviction would make room for them.
     @inline(never)
     static func applyBound(
         to evaluation: Evaluation, of request: Request, on object: borrowing Object,
@@ -28,7 +30,7 @@ extension Evaluator {
     ) -> Evaluation {
         if case .reply(_, isFound: false) = evaluation { return evaluation }
         guard let bound = context.bounds.index(of: request.key) else { return evaluation }
-        if case .write(_, let mutation) = evaluation {
+        if case .write(_, let mutation) = evaluation, !context.routing.isFollowing {
             let (entry, nowMs) = (context.bounds.all[bound], context.ttlClockMs)
             let isRefused =
                 entry.isFull && adds(mutation, of: request.operation, to: object, nowMs: nowMs)
