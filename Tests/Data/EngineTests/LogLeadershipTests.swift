@@ -107,7 +107,8 @@ import Testing
         setFull([replicas[0]], test, isAnnounced: isAnnounced)
         for node in 1...4 { #expect(try test.ask("SET k 1", at: node) == .ok) }
         let result = try run(["INCR k", "GET k", "[INCR k, INCR k]"], test, ms: 4000)
-        #expect(result.errors == [] && result.elections == 0)
+        #expect(result.errors == [])
+        #expect(result.elections == 0)
         #expect(try leaders(test) == [replicas[1]])
         setFull([], test)
         test.cluster.wait(ms: 3000)

@@ -31,7 +31,7 @@ struct UsageTable: Sendable {
     /// The sum over all shards. A generation ends when 40 % of the keys were used in it, which
     /// leaves at least a fifth as candidates, or when an excess finds none.
     ///
-    /// `unused` is 0 only if the cache is *starved*: it has an excess, and all its keys stay in use.
+    /// `unused` is 0 only if the cache is *starved*: it has an excess, and all keys stay in use.
     mutating func recency(hasExcess: Bool, nowNs: UInt64) -> BoundMessage.Recency {
         let reports = senders.values.filter { nowNs < $0.atNs + Self.overdueNs }.map(\.recency)
         var sum = BoundMessage.Recency()

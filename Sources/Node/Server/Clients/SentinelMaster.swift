@@ -36,9 +36,11 @@ struct SentinelMaster {
         return all.filter { $0 >= first } + all.filter { $0 < first }
     }
 
-    /// The first candidate that is fit to be named.
+    /// The first of the fittest candidates, unless all are stalled or unreachable.
     private func choose(among candidates: [NodeNumber]) -> NodeNumber? {
-        candidates.first { $0 == desk.host.number ? !desk.isDraining : desk.host.canReach($0) }
+        candidates.filter { $0 != desk.host.number || !desk.isDraining }
+            .map { (node: $0, fitness: desk.host.fitness(of: $0)) }
+            .filter { $0.fitness < .stalled }.min { $0.fitness < $1.fitness }?.node
     }
 
     /// Including this node.

@@ -1,36 +1,6 @@
 internal import MartletEssentials
 internal import MartletMembership
 
-/// How well a node could lead a log, from best to worst.
-enum LeaderFitness: Comparable, Sendable {
-    case fit
-    /// It is below its disk floor, and takes only writes that free space.
-    case full
-    /// Its messages wait for its disk, or it is suspected to have failed.
-    case stalled
-    case unreachable
-}
-
-extension ShardContext {
-    /// The only place where logs judge a node, this one included.
-    func fitnessToLead(_ node: NodeNumber) -> LeaderFitness {
-        guard node != routing.node else {
-            return isSpaceExhausted || disk.isStalled ? .stalled : isSpaceLow ? .full : .fit
-        }
-        guard routing.canReach(node) else { return .unreachable }
-        if routing.isSuspect(node) || fullPeers.exhausted.contains(node) { return .stalled }
-        return fullPeers.low.contains(node) ? .full : .fit
-    }
-
-    /// Whether some member may be running, and unable to send commands to this node.
-    var hasBrokenLink: Bool {
-        routing.members.contains {
-            $0 != routing.node && !routing.isLost($0) && routing.liveness(of: $0) != .dead
-                && fitnessToLead($0) >= .stalled && !fullPeers.exhausted.contains($0)
-        }
-    }
-}
-
 /// What a node has learned about where to send the commands of one partition.
 struct LeaderChoice: Sendable {
     /// A node that has refused a command gets none for so long.

@@ -28,9 +28,9 @@ extension PartitionLogs {
         {
             return node
         }
-        var (best, bestFitness) = (NodeNumber?.none, LeaderFitness.unreachable)
+        var (best, bestFitness) = (NodeNumber?.none, Fitness.unreachable)
         for node in replicas.nodes[..<replicas.primaries]
-        where bestFitness != .fit && !all[index].choice.avoids(node, nowNs: nowNs) {
+        where bestFitness != .serving && !all[index].choice.avoids(node, nowNs: nowNs) {
             let fitness = context.fitnessToLead(node)
             guard fitness < bestFitness,
                 node != own || mayLead(partition, replicas, conditions, &context)
@@ -68,7 +68,8 @@ extension PartitionLogs {
     ) -> NodeNumber? {
         guard let (node, atNs) = all[partition.index].look({ $0.hasRole ? nil : $0.heard }),
             let place = replicas.primaryPlace(of: node), let own = replicas.own, place != own,
-            context.fitnessToLead(node) <= min(.full, context.fitnessToLead(context.routing.node))
+            context.fitnessToLead(node)
+                <= min(.noSpace, context.fitnessToLead(context.routing.node))
         else { return nil }
         let stays =
             place < own ? context.now.monotonicNs < atNs + Self.incumbencyNs : context.hasBrokenLink
@@ -84,7 +85,7 @@ extension PartitionLogs {
         guard nowNs >= all[index].petitionedUntilNs else { return nil }
         if !isAble, let node = all[index].choice.target(nowNs: nowNs), node != own { return node }
         if let node = incumbent(of: partition, replicas, context) { return node }
-        guard case let fitness = context.fitnessToLead(own), fitness != .fit else { return nil }
+        guard case let fitness = context.fitnessToLead(own), fitness != .serving else { return nil }
         let primaries = replicas.nodes[..<replicas.primaries]
         return primaries.min { context.fitnessToLead($0) < context.fitnessToLead($1) }
             .flatMap { context.fitnessToLead($0) < fitness ? $0 : nil }
@@ -138,7 +139,7 @@ extension PartitionLogs {
         let (last, own) = (all[partition.index].replica.promised.node, context.routing.node)
         let replicas = context.routing.logReplicas(of: partition)
         guard last != candidate, last != own, replicas.primaryPlace(of: last) != nil,
-            context.fitnessToLead(last) < .stalled, context.fitnessToLead(own) == .fit,
+            context.fitnessToLead(last) < .stalled, context.fitnessToLead(own) == .serving,
             mayLead(partition, replicas, conditions, &context)
         else { return }
         answer(LogAdvice(kind: .objection, node: last).body, partition, link, &context)
@@ -160,7 +161,7 @@ extension PartitionLogs {
             petition(node, after: advice, partition, &context)
             stepDown(from: partition, forNs: Self.defeatNs, &queues, &replies, &context)
         case .referral:
-            guard fitness <= min(.full, context.fitnessToLead(node)),
+            guard fitness <= min(.noSpace, context.fitnessToLead(node)),
                 !all[index].choice.hasDeclined(advice.node, nowNs: nowNs)
             else { return petition(node, after: advice, partition, &context) }
             let replicas = context.routing.logReplicas(of: partition)

@@ -135,7 +135,7 @@ extension PartitionLogs {
         let fitness = context.fitnessToLead(context.routing.node)
         if !isDoubtful, let heard = all[index].heard {
             let isLive = context.routing.canReach(heard.node)
-            let rank = place + (fitness == .fit ? 0 : replicas.holders)
+            let rank = place + (fitness == .serving ? 0 : replicas.holders)
             dueNs = heard.atNs + (isLive ? Self.silenceNs : 0) + UInt64(rank) * Self.silenceStepNs
         }
         guard nowNs >= dueNs, campaigns > 0, !conditions.isLeaving, fitness < .stalled,

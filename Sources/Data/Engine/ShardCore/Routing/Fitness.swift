@@ -84,3 +84,20 @@ extension Routing {
         return nil
     }
 }
+
+extension ShardContext {
+    /// A node without any space cannot store even a log's ballots, like one whose disk hangs.
+    func fitnessToLead(_ node: NodeNumber) -> Fitness {
+        let isExhausted =
+            node == routing.node ? isSpaceExhausted : fullPeers.exhausted.contains(node)
+        return max(routing.fitness(of: node), isExhausted ? .stalled : .serving)
+    }
+
+    /// Whether some member may be running, and unable to send commands to this node.
+    var hasBrokenLink: Bool {
+        routing.members.contains {
+            $0 != routing.node && !routing.isLost($0) && routing.liveness(of: $0) != .dead
+                && fitnessToLead($0) >= .stalled && !fullPeers.exhausted.contains($0)
+        }
+    }
+}
