@@ -14,6 +14,7 @@ import unittest
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing
+from functools import partial
 from pathlib import Path
 
 from manual.examples import matches, steps
@@ -298,7 +299,28 @@ class Following(Migrating):
         node.martletctl("keyspace", "set", "", "changes=1h")
         node.call("HSET", "hash", *(word for n in range(9) for word in (f"new{n}", b"x" * 50_000)))
         self.assertRegex(self.mirror(source, "--match", "hash", status=1), "'hash'.*would evict")
+        # A replication backlog counts towards maxmemory, and any writes fill it.
+        source.call("CONFIG", "SET", "repl-backlog-size", "64kb")
         self.mirror(source, "--match", "value:*")
+        self.assertEqual(source.info("evicted_keys"), "0")
+
+    def test_a_mirror_harms_no_source_after_a_failed_cutover(self) -> None:
+        source, node = self.redis("--maxmemory-policy", "allkeys-lru"), self.cluster()
+        node.martletctl("keyspace", "set", "", "changes=1h")
+        node.martletctl("keyspace", "set", "quota:", "size-max=1gb")
+        source.call("SET", "private", "only")
+        self.follow(source.url)
+        self.catch_up(source)
+        kill(self.follower.process)
+        self.assertIn("size bounds", self.tool("cutover", status=1))
+        node.call("DFOLLOW", "STOP")
+        self.assertIn("has not been cut over", self.mirror(source, status=1))
+
+        source.call("CONFIG", "SET", "maxmemory", int(source.info("used_memory")) + (1 << 20))
+        for number in range(50):
+            wait_for("writes", partial(node.call, "SET", number, os.urandom(40_000)))
+        output = self.mirror(source, "--force", "--exclude", "private", status=1)
+        self.assertIn("would evict", output)
         self.assertEqual(source.info("evicted_keys"), "0")
 
     def test_a_mirror_spares_what_was_not_copied(self) -> None:

@@ -39,6 +39,7 @@ extension InfoReport {
             ("r", "\(quorums.r)"),
             ("w", "\(quorums.w)"),
             ("keyspaces", "\(topology.keyspaces.count)"),
+            ("size_bounds", "\(topology.bounds.count)"),
             ("shards", "\(services.shardCount)"),
             ("wal_sync", sync),
             ("syncs", "\(services.committer.count)"),

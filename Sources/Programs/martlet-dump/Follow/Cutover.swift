@@ -104,6 +104,7 @@ final class Cutover {
             try confirmFence(since: nil)
         }
         migration.deadline = nil
+        await noteProgress(isUnfinished: false, in: target)
         do {
             try await migration.retry { try await target.send("STOP") }
         } catch {
@@ -112,6 +113,12 @@ final class Cutover {
                     + "the source keeps refusing them: run 'cutover' again, or with --undo")
         }
         return (SystemClock.monotonicNs() - startNs) / 1_000_000
+    }
+
+    private func noteProgress(isUnfinished: Bool, in target: Target) async {
+        // The follower has warned if the cluster does not keep this record.
+        try? await target.save(
+            MigrationRecord(exclusions: migration.state.exclusions, isUnfinished: isUnfinished))
     }
 
     /// All that can be undone. Returns when the pause began.
@@ -125,8 +132,7 @@ final class Cutover {
         if !scans { try await Verifier(migration, target, primaries, isFollowed: true).recheck() }
         // It changes nothing, and shows that the topology can be changed.
         try await migration.retry { try await target.send("START") }
-        // The follower has warned if the cluster does not keep this record.
-        try? await target.save(MigrationRecord(exclusions: migration.state.exclusions))
+        if let warning = try await target.boundsWarning() { say(warning) }
         let replicas = fences ? primaries.flatMap(connectToReplicas) : []
         let servers = fences ? primaries.map(\.connection) + replicas : []
         let changes = try servers.map(plannedChanges)
@@ -361,6 +367,7 @@ final class Cutover {
         for shard in migration.state.shards {
             _ = try await migration.retry { try await target.setSealed(false, shard: shard.number) }
         }
+        await noteProgress(isUnfinished: true, in: target)
     }
 
     /// Tries every server before it throws.

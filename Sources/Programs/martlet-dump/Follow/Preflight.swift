@@ -113,6 +113,7 @@ struct Preflight {
     // MARK: Only for --check
 
     private mutating func inspect(_ target: Target) async throws {
+        if let warning = try await target.boundsWarning() { notes.append(warning) }
         do {
             _ = try await target.checkpoint(of: 0)
         } catch let error as ClientError where !error.isNotFollower {

@@ -48,6 +48,15 @@ struct Target: Sendable {
         try await Self.info("martlet", of: client)["follower"]
     }
 
+    /// What the operator must know of the cluster's size bounds; nil if it has none.
+    func boundsWarning() async throws -> String? {
+        guard try await Self.info("martlet", of: client)["size_bounds"] ?? "0" != "0" else {
+            return nil
+        }
+        return "The cluster's size bounds apply only after the cut-over. A quota that is exceeded "
+            + "then refuses writes, and a cache evicts: see 'martletctl keyspace list'."
+    }
+
     /// The members' client addresses; none if the user may not ask.
     func members() async -> [String] {
         let rows = (try? await client.command("CLUSTER", "SLOTS", isRead: true))?.items ?? []

@@ -93,6 +93,7 @@ final class KeyCopier {
 
     private func copy(_ names: [Key], in database: Int) async throws {
         let names = names.filter(spared.allowsCopy)
+        target.hasSoleCopies = target.hasSoleCopies || spared.sparesAny
         var absent = Set(names)
         try await reader(of: database).read(names) { keys in
             var writes: [MirrorTarget.Write] = []

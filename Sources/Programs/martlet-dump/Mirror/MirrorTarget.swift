@@ -31,8 +31,11 @@ final class MirrorTarget {
     }
 
     private static let candidatesMax = 64
-    /// Of a write that must fit the target's free memory. A cache makes room for smaller ones.
+    /// Of a write that must fit the target's free memory. A cache makes room for smaller ones,
+    /// unless it `hasSoleCopies`.
     private static let checkedSizeMin = 4 << 20
+    /// What Redis needs beside the values: for each key, and for its buffers.
+    private static let (keyOverhead, marginSize) = (128, 256 << 10)
     /// A replica may be detached some time before its primary stops.
     private static let formerServerNsMax: UInt64 = 60_000_000_000
 
@@ -49,6 +52,8 @@ final class MirrorTarget {
     private var slots: [String?] = []
     private(set) var version = RDBVersion.redis5
     private var listpacks = ListpackFormat.old
+    /// Whether it may have keys that exist nowhere else, and so must not evict.
+    var hasSoleCopies = false
 
     /// - Parameter sourceID: of the cluster that is mirrored.
     init(_ configuration: Martlet.Configuration, sourceID: String, known: TargetServers) {
@@ -230,8 +235,8 @@ final class MirrorTarget {
             }
             let budget = budget(of: address)
             for writes in budget.groups(of: writes, size: Self.size) {
-                if Self.size(of: writes[0]) > Self.checkedSizeMin {
-                    try await requireRoom(for: writes[0], at: address)
+                if hasSoleCopies || Self.size(of: writes[0]) > Self.checkedSizeMin {
+                    try await requireRoom(for: writes, at: address)
                 }
                 var pipeline = Pipeline()
                 for words in writes { try pipeline.command(words: words) }
@@ -250,9 +255,15 @@ final class MirrorTarget {
     }
 
     /// While a `RESTORE` runs, the server holds its payload, the new value and the old one.
-    private func requireRoom(for write: Write, at address: String) async throws {
+    private func requireRoom(for writes: [Write], at address: String) async throws {
+        let writes = writes.filter { $0[0] != "DEL".storedBytes }
+        guard let write = writes.first,
+            primaries.first(where: { $0.address == address })?.info.freeBytes != nil
+        else { return }
         let info = try await primary(at: address).info
-        let needed = Self.size(of: write) * (write[0] == "SET".storedBytes ? 1 : 2)
+        let needed = writes.reduce(Self.marginSize) {
+            $0 + Self.keyOverhead + Self.size(of: $1) * ($1[0] == "SET".storedBytes ? 1 : 2)
+        }
         guard let free = info.freeBytes, free < needed, info["maxmemory_policy"] != "noeviction"
         else { return }
         throw Failure.failed(

@@ -8,6 +8,7 @@ final class SparedKeys {
     private let limits: ServerLimits?
     private let requested: KeySelection
     private let neverCopied: KeySelection
+    private let hasExclusions: Bool
     /// See `MirrorState.sparedDatabases`.
     var databases: [Int]
     /// The keys in which the target therefore differs from the cluster.
@@ -18,8 +19,13 @@ final class SparedKeys {
         self.limits = options.isForced ? nil : limits
         requested = KeySelection(exclusions: options.exclusions)
         neverCopied = KeySelection(exclusions: options.isForced ? [] : state.exclusions)
+        hasExclusions =
+            !options.exclusions.isEmpty || !options.isForced && !state.exclusions.isEmpty
         databases = state.sparedDatabases
     }
+
+    /// Whether keys are known or asked to be left alone.
+    var sparesAny: Bool { hasExclusions || !databases.isEmpty || omissions.isPartial }
 
     /// Whether a key that the cluster has, or reports as changed, is mirrored.
     func allowsCopy(of key: Key) -> Bool {
