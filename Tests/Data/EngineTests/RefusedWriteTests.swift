@@ -109,13 +109,22 @@ import Testing
             ask("LLEN q;LLEN qd;EXISTS qa qb qn", cluster) == .array([96, 2, 0].map(Reply.integer)))
     }
 
-    @Test(arguments: [0..<1, 1..<3])
+    @Test(arguments: [0..<2, 1..<3, 0..<3])
     func `without a reserve even pops are refused`(places: Range<Int>) throws {
         let cluster = try makeCluster()
         fill(cluster.replicas(of: queue)[places], isExhausted: true, cluster)
         expectRefusal("DISKFULL", of: ["LPOP q", "DEL q", "LPOP q;"], cluster)
         fill([], cluster)
         #expect(ask("LLEN q", cluster) == .integer(100))
+    }
+
+    @Test(arguments: [false, true])
+    func `one full node forwards its clients' writes`(isExhausted: Bool) throws {
+        let cluster = try makeCluster()
+        fill(cluster.replicas(of: queue).prefix(1), isExhausted: isExhausted, cluster)
+        #expect(ask("RPUSH q new", cluster) == .integer(101))
+        #expect(ask("LPOP q", cluster) == .bulk("job0"))
+        #expect(ask("LPOP q;LLEN q", cluster) == .array([.bulk("job1"), .integer(99)]))
     }
 
     @Test func `beside an earlier release only removals use the reserve`() throws {

@@ -45,7 +45,7 @@ import Testing
         test.cluster.wait(ms: 8000)
     }
 
-    /// Sends all at once, each on its own connection, and returns those whose last reply is no error.
+    /// Sends all at once, each on its own connection. Returns those whose last reply is no error.
     private func acknowledged(_ commands: [String], _ test: SessionCluster) throws -> [String] {
         let connections = try commands.map { try test.send($0) }
         return try zip(commands, connections).filter { try test.replies($1).last?.isError != true }

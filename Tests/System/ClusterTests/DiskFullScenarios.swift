@@ -36,6 +36,12 @@ extension ClusterScenarios.DiskFullScenarios {
         return keys
     }
 
+    private func waitUntilFull(_ node: Server) throws {
+        try wait(for: "the full node to notice") {
+            try node.get("/metrics").body.contains("martlet_disk_state 2")
+        }
+    }
+
     @Test func `on a full disk reads and deletes go on, and writes once there is space`() throws {
         let cluster = try Cluster(nodes: 0)
         var disk: SmallDisk?
@@ -110,19 +116,18 @@ extension ClusterScenarios.DiskFullScenarios {
         try cluster.waitUntilReady()
         for index in 0..<20 { #expect(try cluster[0].call("SET", "key:\(index)", "1") == .ok) }
         try disk?.fill()
-        try wait(for: "the full node to notice") {
-            try full.call("SET", "noticed", "1").isError
-        }
+        try waitUntilFull(full)
         for index in 0..<20 {
-            #expect(try cluster[index % 2].call("SET", "key:\(index)", "2") == .ok)
+            #expect(try cluster[index % 3].call("SET", "key:\(index)", "2") == .ok)
             #expect(try cluster[(index + 1) % 2].call("GET", "key:\(index)") == .bulk("2"))
             #expect(try full.call("GET", "key:\(index)") == .bulk("2"))
         }
         #expect(full.isRunning)
         try disk?.empty()
-        try wait(for: "the node to take writes again", within: .seconds(60)) {
-            try full.call("SET", "healed", "1") == .ok
+        try wait(for: "the node to be ready", within: .seconds(60)) {
+            try full.get("/ready").status == 200
         }
+        #expect(try full.call("SET", "healed", "1") == .ok)
         #expect(try cluster[1].call("GET", "healed") == .bulk("1"))
         for index in 0..<20 { #expect(try full.call("GET", "key:\(index)") == .bulk("2")) }
     }
@@ -138,20 +143,19 @@ extension ClusterScenarios.DiskFullScenarios {
             disk = try SmallDisk(of: $0, mebibytes: Self.mebibytes)
         }
         try cluster.waitUntilReady()
-        // Its clients would only hear that it is full.
+        // What it is storing when its disk fills has an unknown outcome.
         let load = Load(on: Array(cluster.nodes.dropLast()), Load.Plan(seed: UInt64(nodes)))
         try load.waitFor(more: 300)
         try disk?.fill()
-        try wait(for: "the full node to notice") {
-            try full.call("SET", "noticed", "1").isError("DISKFULL")
-        }
+        try waitUntilFull(full)
         try load.waitFor(more: 1000)
-        #expect(try full.call("SET", "noticed", "1").isError("DISKFULL"))
+        #expect(try full.call("SET", "forwarded", "1") == .ok)
         #expect(full.isRunning)
         try disk?.empty()
-        try wait(for: "the node to take writes again", within: .seconds(60)) {
-            try full.call("SET", "healed", "1") == .ok
+        try wait(for: "the node to be ready", within: .seconds(60)) {
+            try full.get("/ready").status == 200
         }
+        #expect(try full.call("SET", "healed", "1") == .ok)
         try load.waitFor(more: 300)
         let record = load.stop()
         #expect(record.troubles.map(\.description) == [])

@@ -93,9 +93,9 @@ extension ClusterScenarios {
 }
 
 extension ClusterScenarios.OverwriteScenarios {
-    /// Three nodes, of which the last is back, with its clock so far ahead, and knows nothing of
-    /// what the first did while it was away: all hints for it are with the first, which stands
-    /// still.
+    /// Three nodes, of which the last is back, with its clock so far ahead, and lacks most of what
+    /// the first did while it was away. All hints for it are with the first, which is paused, and
+    /// it needs many seconds to catch up with the second.
     private func makeOneBehind(
         aheadSeconds: Int = 0, _ work: (_ first: Server) throws -> Void
     ) throws -> Cluster {
@@ -103,9 +103,12 @@ extension ClusterScenarios.OverwriteScenarios {
         cluster[2].kill()
         let clock = try cluster[2].useClock(aheadSeconds: aheadSeconds)
         try work(cluster[0])
+        _ = try Ballast(bytes: 8 << 20, at: cluster[0])
         #expect(try cluster[0].call("SET", "behind", "no") == .ok)
         // The other replica has it all: it is acknowledged by two.
         #expect(try cluster[1].call("DGET", "behind", "R", "1").siblings?.values == ["no"])
+        try cluster.copySlowly()
+        cluster[2].settings.merge(Cluster.slowCopying) { $1 }
         cluster[0].pause()
         try cluster[2].start()
         try wait(for: "the two that run to reach each other") {
@@ -114,7 +117,6 @@ extension ClusterScenarios.OverwriteScenarios {
                 return reply.siblings != nil || reply.isError("CLOCK")
             }
         }
-        #expect(try cluster[2].call("DGET", "behind", "R", "1").siblings?.values != ["no"])
         withExtendedLifetime(clock) {}
         return cluster
     }
@@ -122,6 +124,7 @@ extension ClusterScenarios.OverwriteScenarios {
     /// The first goes on, and gives what it has kept.
     private func heal(_ cluster: Cluster) throws {
         cluster[0].resume()
+        try cluster.copyAtFullSpeed()
         try wait(for: "all hints to be handed over") {
             try cluster.nodes.allSatisfy { try $0.metric("martlet_hints") == 0 }
         }

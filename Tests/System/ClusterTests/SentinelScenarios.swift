@@ -16,6 +16,17 @@ extension Server {
 }
 
 extension Cluster {
+    /// A failover skips a member that is catching up.
+    fileprivate func waitUntilAllServe() throws {
+        try wait(for: "all to have caught up", within: .seconds(60)) {
+            try nodes.allSatisfy(\.isReady)
+                && nodes.allSatisfy { node in
+                    let body = try node.get("/v1/status").body
+                    return body.ranges(of: #""fitness":"serving""#).count == nodes.count
+                }
+        }
+    }
+
     fileprivate func waitForMaster(_ index: Int) throws {
         try wait(for: "all to name node \(index + 1)", within: .seconds(40)) {
             try nodes.filter(\.isRunning).allSatisfy { try $0.namedPort() == self[index].port }
@@ -72,6 +83,7 @@ extension ClusterScenarios.SentinelScenarios {
 
     @Test func `a failover moves the master and its clients, also past a restart`() throws {
         let cluster = try Cluster(nodes: 3)
+        try cluster.waitUntilAllServe()
         try cluster.waitForMaster(0)
         _ = try cluster[2].call("ACL", "SETUSER", "app", "on", ">pw", "+@all", "-@dangerous")
         let restricted = try cluster[2].connect()
@@ -89,7 +101,7 @@ extension ClusterScenarios.SentinelScenarios {
         #expect(try client.receiveToEnd() == [])
 
         try cluster[0].restart()
-        try cluster.waitUntilReady()
+        try cluster.waitUntilAllServe()
         try cluster.waitForMaster(1)
         for next in [2, 0] {
             #expect(try cluster[0].call("SENTINEL", "FAILOVER", "mymaster") == .ok)
@@ -104,6 +116,7 @@ extension ClusterScenarios.SentinelScenarios {
         let ports = (0..<3).map { _ in Place.loopback().client }
         for port in ports { try cluster.add(["sentinel-listen": port.text]) }
         try cluster.waitUntilReady()
+        try cluster.waitUntilAllServe()
         let (sentinel, listener) = (
             try RedisConnection(to: ports[0]), try RedisConnection(to: ports[0])
         )
