@@ -128,7 +128,8 @@ def load(programs: Untyped, runner: Untyped, report: Untyped) -> None:
             else:
                 call(redis, "RPUSH", key, *(os.urandom(10_000) for _ in range(size // 10_000)))
     found: dict[str, int] = {}
-    for method in ([], ["--scan"]):
+    methods: list[list[str]] = [[], ["--scan"]]
+    for method in methods:
         cluster = programs.start_martlet("Martlet", wal_sync=1000)
         with growth(redis, " ".join(["follow", *method]), found):
             spool = start_following(programs, redis, cluster, *method)

@@ -63,11 +63,11 @@ class Cluster:
 @contextlib.contextmanager
 def running(
     folder: Path, binaries: Path, sizes: Mapping[str, int], settings: Mapping[str, object],
-    spares_witness: bool = False,
+    spared: str | None = None,
 ) -> Iterator[Cluster]:  # fmt: skip
     """A cluster with so many nodes in each region. The first region founds it.
 
-    With `spares_witness`, the witness's connections do not use the WAN, and so survive a cut.
+    The connections of the `spared` region do not use the WAN, and so survive a cut.
     """
     library = folder / "redirect.so"
     source = Path(__file__).with_name("redirect.c")
@@ -77,8 +77,7 @@ def running(
         regions = {
             name: [nodes.add(f"{name}-{index + 1}") for index in range(size)]
             for name, size in sizes.items()}
-        routed = [members for name, members in regions.items()
-                  if name != WITNESS or not spares_witness]  # fmt: skip
+        routed = [members for name, members in regions.items() if name != spared]
         every = [node for members in routed for node in members]
         with WAN(node.peer_port for node in every) as wan:
             for members in routed:

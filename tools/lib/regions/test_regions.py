@@ -6,6 +6,7 @@ import shutil
 import tempfile
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from releases.load import Client
@@ -37,10 +38,10 @@ class Case(unittest.TestCase):
         self.clients: list[Client] = []
 
     def cluster(
-        self, sizes: dict[str, int], spares_witness: bool = False, **settings: object
+        self, sizes: dict[str, int], spared: str | None = None, **settings: object
     ) -> Cluster:
         cluster = self.enterContext(
-            running(self.folder, BINARIES, sizes, SETTINGS | settings, spares_witness))
+            running(self.folder, BINARIES, sizes, SETTINGS | settings, spared))
         cluster.wan.set_round_trip(ROUND_TRIP_MS)
         return cluster
 
@@ -353,8 +354,70 @@ class Soak(Case):
         cluster.wan.cut()
         self.assert_refused(first, "SET", "key", "new")
 
+    def cut_cluster(self) -> tuple[list[Node], list[Node]]:
+        """Two regions with a spare node each, once they have noticed a cut between them."""
+        cluster = self.cluster({"eu": 4, "us": 4}, None, **{"request-timeout-ms": 2000})
+        cluster.form()
+        eu, us = cluster.regions.values()
+        eu[0].martletctl("keyspace", "set", "global:", "scope=global")
+        eu[0].martletctl("keyspace", "set", "each:", "w=EACH")
+        settle(cluster.nodes)
+        eu[0].call("RPUSH", "global:queue", "job")
+        eu[0].call("SET", "each:key", 1)
+        eu[0].call("SET", "balance", 10)
+        cluster.wan.cut()
+        wait_for("the cut to be noticed", lambda: all(
+            regions_seen_by(node)["us" if node in eu else "eu"]["reachable"] == 0
+            for node in cluster.nodes))  # fmt: skip
+        return eu, us
+
+    def test_neither_side_of_a_cut_has_a_global_quorum(self) -> None:
+        eu, us = self.cut_cluster()
+        for node in eu + us:
+            self.assert_refused(node, "LPOP", "global:queue")
+            self.assert_refused(node, "SET", "global:lock", node.name, "NX")
+
+    def test_a_cut_fails_a_command_that_changes_nothing(self) -> None:
+        eu, _ = self.cut_cluster()
+        self.assert_refused(eu[0], "DEL", "each:absent")
+        self.assert_refused(eu[0], "SET", "each:key", 2, "NX")
+
+    def test_a_cut_refuses_a_transaction_whole(self) -> None:
+        eu, _ = self.cut_cluster()
+        with contextlib.closing(Connection(eu[0].port)) as connection:
+            for command in ("MULTI", "DECRBY balance 1", "RPUSH global:queue x"):
+                connection.call(*command.split())
+            self.assertRaises(ReplyError, connection.call, "EXEC")
+        self.assertEqual(eu[0].call("GET", "balance"), b"10")
+
+    def test_one_broken_link_among_three_regions_fails_no_linearizable_command(self) -> None:
+        cluster = self.cluster({"eu": 3, "us": 3, "ap": 3}, spared="ap")
+        cluster.form()
+        eu, us, ap = cluster.regions.values()
+        eu[0].martletctl("keyspace", "set", "lock:", "mode=linearizable")
+        settle(cluster.nodes)
+        keys = [f"lock:{number}" for number in range(8)]
+        cluster.wan.cut()
+        wait_for("the cut to be noticed", lambda: all(
+            regions_seen_by(node)["us" if node in eu else "eu"]["reachable"] == 0
+            for node in eu + us))  # fmt: skip
+
+        def count_failures(node: Node) -> int:
+            failures = 0
+            for key in keys * 5:
+                try:
+                    node.call("INCR", key)
+                except ReplyError:
+                    failures += 1
+            return failures
+
+        with ThreadPoolExecutor(3) as pool:
+            # The first round moves the leaders.
+            rounds = [list(pool.map(count_failures, [eu[0], us[0], ap[0]])) for _ in range(2)]
+        self.assertEqual(rounds[1], [0, 0, 0], rounds)
+
     def test_idle_nodes_notice_a_cut_that_spares_the_witness(self) -> None:
-        cluster = self.cluster({"eu": 2, "us": 2, WITNESS: 1}, spares_witness=True, shards=2)
+        cluster = self.cluster({"eu": 2, "us": 2, WITNESS: 1}, spared=WITNESS, shards=2)
         cluster.form()
         eu, us, _ = cluster.regions.values()
 
@@ -373,7 +436,7 @@ class Soak(Case):
 
     def test_local_writes_beyond_the_rate_limit_fail_no_global_write(self) -> None:
         settings = {"wan-rate-max": "2mb", "request-timeout-ms": 3000}
-        cluster = self.cluster({"eu": 3, "us": 3}, False, **settings)
+        cluster = self.cluster({"eu": 3, "us": 3}, None, **settings)
         cluster.form()
         eu, us = cluster.regions.values()
         eu[0].martletctl("keyspace", "set", "0:", "scope=global")

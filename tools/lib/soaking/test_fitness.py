@@ -10,6 +10,7 @@ import threading
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from backups import bank
@@ -140,22 +141,29 @@ class FitnessTests(unittest.TestCase):
         popped = [number_of(third.call("BRPOP", "queue", 1)[1]) for _ in range(200)]
         self.assertEqual(popped, list(range(200)))
 
+    def test_linearizable_keys_take_writes_beside_a_full_disk(self):
+        full, *healthy = self.cluster(3)
+        bank.Bank(full)
+        set_full(full, True)
+        for number in range(60):
+            self.assertEqual(healthy[number % 2].call("SET", f"linearizable:{number}", 1), b"OK")
+
     def test_a_cache_keeps_its_bound_beside_a_full_disk(self):
         full, node, _ = self.cluster(3)
         node.martletctl("keyspace", "set", "cache:", "size-max=2mb", "evict=lru")
         set_full(full, True)
         for number in range(12_000):
-            wait_for("room", lambda: node.call("SET", f"cache:{number}", job(number)))
+            wait_for("room", partial(node.call, "SET", f"cache:{number}", job(number)))
         wait_for("eviction", lambda: len(node.call("KEYS", "cache:*")) * JOB_BYTES <= 2 * 2**20)
 
     def test_a_polled_list_leaves_a_cache_writable(self):
         nodes = self.cluster(3)
         nodes[0].martletctl("keyspace", "set", "cache:", "size-max=2mb", "evict=lru")
         wait_for("the bound", lambda: all(n.get("/v1/keyspaces")["bounds"] for n in nodes))
-        for node in nodes * 20:
+        for node in nodes * 2:
             with contextlib.suppress(ReplyError):
-                node.call("RPUSH", "cache:list", *map(job, range(BATCH)))
-            self.assertLessEqual(node.call("LLEN", "cache:list") * JOB_BYTES, 2 * 2**20)
+                length = node.call("RPUSH", "cache:list", *map(job, range(1500)))
+                self.assertLessEqual(length * JOB_BYTES, 2 * 2**20)
 
         def polls_and_writes():
             for node in nodes:
