@@ -60,8 +60,8 @@ public struct BackupReport: Sendable, Equatable {
     /// `cut`, `pause_ms`, `archived_chunks`, of a listing `concurrent_changes`, and of a restore
     /// `percent`, `keys_restored`, `keys_skipped` and `keys_left_out`.
     public var figures: [String: Int] = [:]
-    /// Each where it applies: of a restore `cluster` and `left_out`, of a listing `in_use`, and of a
-    /// removal `versioned`.
+    /// Each where it applies: of a restore `cluster` and `left_out`, of a listing `in_use`, and of
+    /// a removal `versioned`.
     public var details: [String: JSON] = [:]
     /// The report of the order before, whose sender may not have seen its end yet.
     public var previous: JSON?

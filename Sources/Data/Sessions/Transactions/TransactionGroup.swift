@@ -27,7 +27,7 @@ final class TransactionGroup {
         /// Whether it may have a branch, and whether that has writes.
         var isHeld = false
         var isDirty = false
-        /// Whether a write command, or a script that may write, has used it. Kept only with regions.
+        /// Whether a write command, or a script that may write, has used it. Set only with regions.
         fileprivate(set) var isUsedByWriter = false
         /// Whether it was locked after the transaction's clock was read.
         var isLockedLate = false

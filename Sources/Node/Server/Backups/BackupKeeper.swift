@@ -192,7 +192,7 @@ final class BackupKeeper: Sendable {
         flusher.shutdown()
     }
 
-    /// Nil if unknown. It reads on the flusher's thread, since the caller's may outlive the storage.
+    /// Nil if unknown. It reads on the flusher's thread: the caller's may outlive the storage.
     func holdsData() -> Bool? {
         let (latch, facts) = (Latch<Bool?>(), NodeFacts(storage: services.storage))
         guard flusher.submit({ latch.open(try? facts.holdsData()) }) else { return nil }
