@@ -26,7 +26,8 @@ struct SentinelMaster {
     var successor: NodeNumber? {
         let (all, current) = (candidates, current)
         // The current one comes last, and so stays only if it is fitter than all others.
-        let next = choose(among: all.filter { $0 > current } + all.filter { $0 <= current })
+        let others = all.filter { $0 > current } + all.filter { $0 < current }
+        let next = choose(among: others + all.filter { $0 == current })
         return next == current ? nil : next
     }
 
