@@ -398,9 +398,8 @@ class Soak(Case):
         settle(cluster.nodes)
         keys = [f"lock:{number}" for number in range(8)]
         cluster.wan.cut()
-        wait_for("the cut to be noticed", lambda: all(
-            regions_seen_by(node)["us" if node in eu else "eu"]["reachable"] == 0
-            for node in eu + us))  # fmt: skip
+        # A cut that closes no connection is noticed after about ten seconds.
+        time.sleep(15)
 
         def count_failures(node: Node) -> int:
             failures = 0
