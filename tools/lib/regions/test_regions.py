@@ -416,7 +416,7 @@ class Soak(Case):
         self.assertEqual(rounds[1], [0, 0, 0], rounds)
 
     def test_idle_nodes_notice_a_cut_that_spares_the_witness(self) -> None:
-        cluster = self.cluster({"eu": 2, "us": 2, WITNESS: 1}, spared=WITNESS, shards=2)
+        cluster = self.cluster({"eu": 3, "us": 3, WITNESS: 1}, spared=WITNESS, shards=2)
         cluster.form()
         eu, us, _ = cluster.regions.values()
 
@@ -428,10 +428,10 @@ class Soak(Case):
         time.sleep(15)
         cluster.wan.cut()
         started = time.monotonic()
-        wait_for("the cut to be noticed", lambda: reachable() == [0] * 4)
+        wait_for("the cut to be noticed", lambda: reachable() == [0] * 6)
         self.assertLess(time.monotonic() - started, 30)
         cluster.wan.heal()
-        wait_for("the cut to end", lambda: reachable() == [2] * 4)
+        wait_for("the cut to end", lambda: reachable() == [3] * 6)
 
     def test_local_writes_beyond_the_rate_limit_fail_no_global_write(self) -> None:
         settings = {"wan-rate-max": "2mb", "request-timeout-ms": 3000}

@@ -126,7 +126,14 @@ extension NodeServices: PeerServices {
     func linkBroke(to node: NodeNumber) { mailboxes[0].send(.peerLinkClosed(node)) }
 
     func linkFellSilent(to node: NodeNumber) {
-        for mailbox in mailboxes { mailbox.send(.call { $0.shard?.peers.noteSilent(node) }) }
+        // If others still reach it, the WAN is at fault. Only some of its region are probed.
+        let state = reachability.current
+        let region = state.liveness(of: node) == .alive ? state.topology.member(node)?.region : nil
+        let doubtful = state.topology.members
+            .filter { $0.number == node || $0.region == region }.map(\.number)
+        for mailbox in mailboxes {
+            mailbox.send(.call { for member in doubtful { $0.shard?.peers.noteSilent(member) } })
+        }
     }
 
     func receiveControl(_ bytes: [UInt8], from node: NodeNumber?, on link: LinkID) {

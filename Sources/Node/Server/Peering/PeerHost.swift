@@ -76,7 +76,7 @@ protocol PeerServices: AnyObject, Sendable {
     func move(_ connection: PeerConnection.Transit, to shard: Int)
     /// For the failure detector: a connection to the node broke.
     func linkBroke(to node: NodeNumber)
-    /// Has every loop check its link to a member that no longer responds to probes.
+    /// Has every loop check its links after a member has stopped responding to probes.
     func linkFellSilent(to node: NodeNumber)
     /// For the control plane; nil: from a node that joins.
     func receiveControl(_ bytes: [UInt8], from node: NodeNumber?, on link: LinkID)

@@ -112,7 +112,7 @@ final class PeerTable {
         if index < links.count { links[index]?.reconnectIfRemote() }
     }
 
-    /// The control link to a member of another region has stopped responding.
+    /// The control link to this member, or to another of its region, has stopped responding.
     func noteSilent(_ node: NodeNumber) {
         let index = Int(node.rawValue)
         if index < links.count { links[index]?.reconnectUnlessResponsive() }
