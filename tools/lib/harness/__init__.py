@@ -1,0 +1,1 @@
+"""What the tools that test real processes share: nodes, other programs, RESP and waiting."""
