@@ -1,12 +1,13 @@
 #include "backups.h"
 
-#include <cstring>
 #include <memory>
 #include <string>
 #include <vector>
 
 #include <rocksdb/db.h>
 #include <rocksdb/utilities/backup_engine.h>
+
+#include "status.hh"
 
 struct martlet_backups_t {
   // One of them.
@@ -29,10 +30,6 @@ namespace {
 
 constexpr uint64_t kStepBytes = 64 << 10;
 
-char *Told(const rocksdb::Status &status) {
-  return status.ok() ? nullptr : strdup(status.ToString().c_str());
-}
-
 }  // namespace
 
 char *martlet_backups_open(const char *directory, int is_writer, martlet_backups_t **backups) {
@@ -49,7 +46,7 @@ char *martlet_backups_open(const char *directory, int is_writer, martlet_backups
     status = rocksdb::BackupEngineReadOnly::Open(options, rocksdb::Env::Default(), &engine);
     opened->reader.reset(engine);
   }
-  if (!status.ok()) return Told(status);
+  if (!status.ok()) return ErrorText(status);
   opened->Look();
   *backups = opened.release();
   return nullptr;
@@ -66,7 +63,7 @@ martlet_backup_t martlet_backups_get(const martlet_backups_t *backups, size_t in
 
 char *martlet_backups_damage(const martlet_backups_t *backups, uint32_t number) {
   rocksdb::BackupInfo info;
-  return Told(backups->engine().GetBackupInfo(number, &info));
+  return ErrorText(backups->engine().GetBackupInfo(number, &info));
 }
 
 char *martlet_backups_add(martlet_backups_t *backups, void *database, const char *note,
@@ -86,7 +83,7 @@ char *martlet_backups_add(martlet_backups_t *backups, void *database, const char
     engine->GarbageCollect().PermitUncheckedError();
   }
   backups->Look();
-  return Told(status);
+  return ErrorText(status);
 }
 
 char *martlet_backups_remove(martlet_backups_t *backups, uint32_t number) {
@@ -94,11 +91,11 @@ char *martlet_backups_remove(martlet_backups_t *backups, uint32_t number) {
   // Files without a meta file are garbage to RocksDB.
   if (status.IsNotFound()) status = backups->writer->GarbageCollect();
   backups->Look();
-  return Told(status);
+  return ErrorText(status);
 }
 
 char *martlet_backups_check(martlet_backups_t *backups, uint32_t number) {
-  return Told(backups->engine().VerifyBackup(number, /*verify_with_checksum=*/true));
+  return ErrorText(backups->engine().VerifyBackup(number, /*verify_with_checksum=*/true));
 }
 
 char *martlet_backups_files(const martlet_backups_t *backups, uint32_t number, void *context,
@@ -107,10 +104,10 @@ char *martlet_backups_files(const martlet_backups_t *backups, uint32_t number, v
   const rocksdb::Status status =
       backups->engine().GetBackupInfo(number, &info, /*include_file_details=*/true);
   for (const auto &file : info.file_details) visit(context, file.relative_filename.c_str());
-  return Told(status);
+  return ErrorText(status);
 }
 
 char *martlet_backups_restore(martlet_backups_t *backups, uint32_t number, const char *directory) {
-  return Told(backups->engine().RestoreDBFromBackup(rocksdb::RestoreOptions(), number, directory,
-                                                    directory));
+  return ErrorText(backups->engine().RestoreDBFromBackup(rocksdb::RestoreOptions(), number,
+                                                         directory, directory));
 }

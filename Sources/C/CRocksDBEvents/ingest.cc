@@ -1,7 +1,6 @@
 #include "ingest.h"
 
 #include <cstdint>
-#include <cstring>
 #include <memory>
 #include <string>
 
@@ -9,6 +8,8 @@
 #include <rocksdb/options.h>
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/sst_partitioner.h>
+
+#include "status.hh"
 
 namespace {
 
@@ -65,6 +66,7 @@ class StringFile final : public rocksdb::FSWritableFile {
     return IOStatus::OK();
   }
 
+  uint64_t GetFileSize(const IOOptions &, IODebugContext *) override { return bytes_->size(); }
   IOStatus Close(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
   IOStatus Flush(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
   IOStatus Sync(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
@@ -142,5 +144,5 @@ char *martlet_table_builder_finish(martlet_table_builder_t *builder, const char 
   if (builder->status.ok()) builder->status = builder->writer->Finish();
   *bytes = builder->bytes.data();
   *size = builder->bytes.size();
-  return builder->status.ok() ? nullptr : strdup(builder->status.ToString().c_str());
+  return ErrorText(builder->status);
 }

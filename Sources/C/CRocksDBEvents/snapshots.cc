@@ -1,7 +1,6 @@
 #include "snapshots.h"
 
 #include <algorithm>
-#include <cstring>
 #include <map>
 #include <memory>
 #include <string>
@@ -9,10 +8,11 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/file_system.h>
-#include <rocksdb/version.h>
 
 #include "files.h"
 #include "files.hh"
+#include "status.hh"
+#include "versions.h"
 
 namespace {
 
@@ -25,10 +25,6 @@ using rocksdb::Slice;
 const char kDirectory[] = "/dev/null/backup";
 // Each open table keeps its index in memory.
 constexpr int kOpenFilesMax = 64;
-
-char *Told(const rocksdb::Status &status) {
-  return status.ok() ? nullptr : strdup(status.ToString().c_str());
-}
 
 // `rocksdb_t` is a struct of one member, the database (db/c.cc).
 rocksdb::DB *Unwrapped(void *database) { return *static_cast<rocksdb::DB **>(database); }
@@ -144,25 +140,24 @@ class SuppliedFiles final : public rocksdb::FileSystemWrapper {
 char *martlet_files_pin(void *database, void *context,
                         void (*visit)(void *, const char *, uint64_t, const char *)) {
   rocksdb::Status status = Unwrapped(database)->DisableFileDeletions();
-  if (!status.ok()) return Told(status);
+  if (!status.ok()) return ErrorText(status);
   rocksdb::LiveFilesStorageInfoOptions options;
   options.wal_size_for_flush = UINT64_MAX;
   std::vector<rocksdb::LiveFileStorageInfo> files;
+  // This waits for running purges, as the backup engine does. Before 10.9, a purge that finds
+  // nothing to delete does not wake the waiter (facebook/rocksdb#14069). Flushes, compactions,
+  // error recovery and `EnableFileDeletions` wake it afterwards anyway. So does releasing an
+  // iterator, because `avoid_unnecessary_blocking_io` hands that to a background job. `DeleteFile`,
+  // `DeleteFilesInRanges`, `CompactFiles` and dropping a column family do not: never use them.
   status = Unwrapped(database)->GetLiveFilesStorageInfo(options, &files);
   if (!status.ok()) martlet_files_unpin(database);
   for (const auto &file : files) {
     visit(context, file.relative_filename.c_str(), file.size, file.replacement_contents.c_str());
   }
-  return Told(status);
+  return ErrorText(status);
 }
 
-void martlet_files_unpin(void *database) {
-#if ROCKSDB_MAJOR >= 9
-  Unwrapped(database)->EnableFileDeletions().PermitUncheckedError();
-#else
-  Unwrapped(database)->EnableFileDeletions(/*force=*/false).PermitUncheckedError();
-#endif
-}
+void martlet_files_unpin(void *database) { martlet_enable_file_deletions(database); }
 
 // Each member needs those before it.
 struct martlet_reader_t {
@@ -195,7 +190,7 @@ char *martlet_reader_open(martlet_reader_t *reader) {
   options.wal_recovery_mode = rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords;
   std::vector<std::string> names;
   rocksdb::Status status = rocksdb::DB::ListColumnFamilies(options, kDirectory, &names);
-  if (!status.ok()) return Told(status);
+  if (!status.ok()) return ErrorText(status);
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   const rocksdb::ColumnFamilyOptions shared;
   for (const auto &name : names) families.emplace_back(name, shared);
@@ -204,7 +199,7 @@ char *martlet_reader_open(martlet_reader_t *reader) {
   status = rocksdb::DB::OpenForReadOnly(options, kDirectory, families, &handles, &opened);
   reader->database.reset(opened);
   for (auto *handle : handles) reader->families[handle->GetName()].reset(handle);
-  return Told(status);
+  return ErrorText(status);
 }
 
 void martlet_reader_destroy(martlet_reader_t *reader) { delete reader; }
@@ -226,7 +221,7 @@ char *martlet_reader_scan(martlet_reader_t *reader, const char *family, const vo
     martlet_watch_begin();
     records->Next();
   }
-  if (!failure) failure = Told(records->status());
+  if (!failure) failure = ErrorText(records->status());
   if (failure) records.reset();
   return failure;
 }

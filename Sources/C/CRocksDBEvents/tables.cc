@@ -11,12 +11,9 @@
 #include <rocksdb/utilities/ldb_cmd.h>
 
 #include "files.hh"
+#include "status.hh"
 
 namespace {
-
-char *Told(const rocksdb::Status &status) {
-  return status.ok() ? nullptr : strdup(status.ToString().c_str());
-}
 
 rocksdb::Options ReaderOptions() {
   rocksdb::Options options;
@@ -29,7 +26,7 @@ rocksdb::Options ReaderOptions() {
 char *martlet_table_check(const char *path, int is_whole) {
   rocksdb::SstFileReader reader{ReaderOptions()};
   const rocksdb::Status status = reader.Open(path);
-  return Told(status.ok() && is_whole ? reader.VerifyChecksum() : status);
+  return ErrorText(status.ok() && is_whole ? reader.VerifyChecksum() : status);
 }
 
 char *martlet_table_check_range(const char *path, const char *start, size_t start_size,
@@ -37,10 +34,10 @@ char *martlet_table_check_range(const char *path, const char *start, size_t star
   rocksdb::SstFileReader reader{ReaderOptions()};
   rocksdb::Status status = reader.Open(path);
   if (status.ok()) status = reader.VerifyChecksum();
-  if (!status.ok()) return Told(status);
+  if (!status.ok()) return ErrorText(status);
   const auto properties = reader.GetTableProperties();
   if (properties->num_deletions + properties->num_merge_operands > 0) {
-    return Told(rocksdb::Status::InvalidArgument("the file has deletions or merge operands"));
+    return ErrorText(rocksdb::Status::InvalidArgument("the file has deletions or merge operands"));
   }
   const std::unique_ptr<rocksdb::Iterator> records(reader.NewIterator(rocksdb::ReadOptions()));
   records->SeekToFirst();
@@ -48,7 +45,8 @@ char *martlet_table_check_range(const char *path, const char *start, size_t star
     records->SeekToLast();
     if (records->Valid() && records->key().compare({end, end_size}) < 0) return nullptr;
   }
-  return Told(rocksdb::Status::InvalidArgument("the file has keys outside the requested range"));
+  return ErrorText(
+      rocksdb::Status::InvalidArgument("the file has keys outside the requested range"));
 }
 
 char *martlet_table_forget(const char *directory, void *options, uint64_t number) {
@@ -56,7 +54,7 @@ char *martlet_table_forget(const char *directory, void *options, uint64_t number
   const auto &all = *static_cast<rocksdb::Options *>(options);
   std::vector<std::string> names;
   const rocksdb::Status status = rocksdb::DB::ListColumnFamilies(all, directory, &names);
-  if (!status.ok()) return Told(status);
+  if (!status.ok()) return ErrorText(status);
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
   for (const auto &name : names) families.emplace_back(name, rocksdb::ColumnFamilyOptions());
   // RocksDB does that only as a command of its tool, which is in the library. The options file may
@@ -80,7 +78,7 @@ char *martlet_table_open(const char *path, martlet_table_t **table) {
   auto opened = std::make_unique<martlet_table_t>();
   const rocksdb::Status status = opened->reader.Open(path);
   if (status.ok()) *table = opened.release();
-  return Told(status);
+  return ErrorText(status);
 }
 
 void martlet_table_close(martlet_table_t *table) { delete table; }
@@ -101,7 +99,7 @@ char *martlet_table_read(const martlet_table_t *table, const char *start, size_t
     const rocksdb::Slice value = records->value();
     if (!visit(context, key.data(), key.size(), value.data(), value.size())) return nullptr;
   }
-  return Told(records->status());
+  return ErrorText(records->status());
 }
 
 uint64_t martlet_table_last_sequence(void *database, const char *name) {

@@ -165,6 +165,7 @@ internal import MartletRecords
         // Flushes and compactions share the threads; a fourth, and at least one, is for flushes.
         unsafe rocksdb_options_set_max_background_jobs(
             all, Int32(max(options.backgroundThreads, 2)))
+        // Also keeps backups from hanging: see `martlet_files_pin` in snapshots.cc.
         unsafe rocksdb_options_set_avoid_unnecessary_blocking_io(all, 1)
 
         // Of its own log only the head. A line that finds no space ends the process by an assertion
