@@ -15,8 +15,11 @@ from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
 
+from harness.checks import Failure
+from harness.waiting import wait_for
+
 from installing.containers import Image, StatefulSet
-from installing.roots import PATH, Failure, Root, children, expect, run, wait_for
+from installing.roots import PATH, Root, children, expect, run
 
 PASSWORD = "a-password"
 

@@ -14,8 +14,10 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
+from harness.checks import Failure
+
 from installing.check_container import check_container
-from installing.roots import CHECKOUT, TOOLCHAIN_PACKAGES, Failure, Root, expect, fresh_root, run
+from installing.roots import CHECKOUT, TOOLCHAIN_PACKAGES, Root, expect, fresh_root, run
 
 Shell = Callable[[str], str]
 NODES = "martlet@node1 martlet@node2 martlet@node3"

@@ -5,10 +5,12 @@ import shutil
 import signal
 import subprocess
 import tempfile
-import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
+
+from harness.checks import Failure
+from harness.waiting import wait_for
 
 CHECKOUT = Path(__file__).resolve().parents[3]
 PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
@@ -16,20 +18,9 @@ PATH = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 TOOLCHAIN_PACKAGES = "binutils git libc6-dev libcurl4 libedit2 libncurses6 libsqlite3-0 libxml2 g++"
 
 
-class Failure(Exception):
-    """A check has failed."""
-
-
 def expect(condition: bool, message: str) -> None:
     if not condition:
         raise Failure(message)
-
-
-def wait_for(what: str, condition: Callable[[], bool], seconds: float = 120) -> None:
-    deadline = time.monotonic() + seconds
-    while not condition():
-        expect(time.monotonic() < deadline, f"timed out waiting for {what}")
-        time.sleep(0.1)
 
 
 def run(command: Sequence[str | Path], env: dict[str, str] | None = None) -> str:
@@ -102,8 +93,8 @@ class Root:
                 stderr=console,
             )
         try:
-            wait_for("systemd to start", lambda: _init_of(nspawn) is not None)
-            enter = ["nsenter", "--all", f"--target={_init_of(nspawn)}"]
+            init = wait_for("systemd to start", lambda: _init_of(nspawn))
+            enter = ["nsenter", "--all", f"--target={init}"]
             environment = {"PATH": PATH, "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
 
             def execute(script: str) -> str:

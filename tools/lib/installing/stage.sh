@@ -16,13 +16,7 @@ misuse() { fail "$1 (see tools/${0##*/} --help)" 2; }
 # Makes a release build unless `binaries` already names a folder of programs.
 find_programs() {
     local program
-    if [[ -z $binaries ]]; then
-        "$root/tools/setup" >&2
-        for program in "${programs[@]}"; do
-            swift build --package-path "$root" --configuration release --product "$program" >&2
-        done
-        binaries=$(swift build --package-path "$root" --configuration release --show-bin-path)
-    fi
+    [[ -n $binaries ]] || binaries=$("$root/tools/build" --profile package "${programs[@]}")
     for program in "${programs[@]}"; do
         [[ -x $binaries/$program ]] || misuse "there is no program $binaries/$program"
     done
