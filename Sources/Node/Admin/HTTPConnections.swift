@@ -48,6 +48,9 @@ final class HTTPConnections: Sendable {
 
     var count: Int { connections.withLock { $0.count } }
 
+    /// Whether none is open or about to be.
+    var isEmpty: Bool { expected.withLock { $0.isEmpty } && count == 0 }
+
     /// - Parameter key: tells the connection from others that are open.
     func begin(_ key: UInt, descriptor: Int32, nowMs: UInt64) {
         connections.withLock { all in

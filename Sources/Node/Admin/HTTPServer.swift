@@ -27,8 +27,10 @@ public final class HTTPServer: Sendable {
     private let probes: [String]
     private let isStopping = Latch<Void>()
     private static let sweepMs: UInt64 = 500
-    /// How long `stop` waits for connections to end by themselves, and how often it looks.
+    /// How long `stop` lets connections end by themselves, how long it waits for their threads at
+    /// most, and how often it checks.
     private static let farewellMs: UInt32 = 250
+    private static let farewellMsMax: UInt32 = 5000
     private static let farewellStepMs: UInt32 = 2
 
     /// Serves what connects to `socket`, until `stop`.
@@ -81,10 +83,11 @@ public final class HTTPServer: Sendable {
         guard let daemon else { return }
         isStopping.open(())
         daemon.sweeper.shutdown()
-        // Of libmicrohttpd 0.9.75, a thread that is about to tell a client that its bytes are no
-        // request follows a null pointer if it is stopped at that moment.
+        // libmicrohttpd 0.9.75 dereferences a null pointer if it is stopped while a thread rejects a
+        // malformed request, so the threads must end first.
         var waitedMs: UInt32 = 0
-        while connections.count > 0, waitedMs < Self.farewellMs {
+        while !connections.isEmpty, waitedMs < Self.farewellMsMax {
+            if waitedMs >= Self.farewellMs { connections.sweep(nowMs: .max) }
             SystemClock.sleep(ms: Self.farewellStepMs)
             waitedMs += Self.farewellStepMs
         }
