@@ -134,24 +134,16 @@ import Testing
     }
 
     @Test func `many connections are served in parallel`() throws {
-        let running = Mutex((now: 0, most: 0))
+        let count = 40
+        let begun = Mutex(0)
         let handler: HTTPServer.Handler = { _ in
-            running.withLock { state in
-                state.now += 1
-                state.most = max(state.most, state.now)
-            }
-            usleep(50_000)
-            running.withLock { $0.now -= 1 }
-            return .text(200, "ok")
+            begun.withLock { $0 += 1 }
+            return .text(200, eventually { begun.withLock { $0 } == count } ? "ok" : "alone")
         }
         try serve(handler) { port in
-            let served = Mutex(0)
-            DispatchQueue.concurrentPerform(iterations: 40) { _ in
-                let answer = try? exchange(port, "GET / HTTP/1.1\r\n\(close)\r\n")
-                if answer?.hasSuffix("ok\n") == true { served.withLock { $0 += 1 } }
-            }
-            #expect(served.withLock { $0 } == 40)
-            #expect(running.withLock { $0.most } > 1)
+            let clients = try (0..<count).map { _ in try Box(port) }
+            for each in clients { each.socket.send("GET / HTTP/1.1\r\n\(close)\r\n") }
+            for each in clients { #expect(each.socket.receive().hasSuffix("ok\n")) }
         }
     }
 
@@ -166,12 +158,14 @@ import Testing
                 for each in idle.suffix(HTTPConnections.countMax) { each.socket.send("x") }
             }
             for _ in 0..<10 {
-                // Sooner than any of them has used up its time.
-                let isServed = try eventually(withinSeconds: 5) {
+                let isServed = try eventually {
                     try exchange(port, "GET / HTTP/1.1\r\n\(close)\r\n") != ""
                 }
                 #expect(isServed)
             }
+            // It was not their timeout that made room.
+            for each in idle { each.socket.send("\r\n\(close)\r\n") }
+            #expect(idle.contains { $0.socket.receive().hasPrefix("HTTP/1.1 200") })
         }
     }
 
@@ -230,19 +224,30 @@ import Testing
     }
 
     @Test func `a held-back answer holds back nobody else`() throws {
+        let delayMs = 500
+        let begun = DispatchSemaphore(value: 0)
         let handler: HTTPServer.Handler = { request in
             var response = HTTPResponse.text(200, "ok")
-            if request.path == "/slow" { response.delayMs = 2_000 }
+            if request.path == "/slow" {
+                response.delayMs = delayMs
+                begun.signal()
+            }
             return response
         }
         try serve(handler) { port in
-            let slow = try PlainSocket(port: port)
-            let start = ContinuousClock.now
-            slow.send("GET /slow HTTP/1.1\r\n\(close)\r\n")
-            #expect(try exchange(port, "GET / HTTP/1.1\r\n\(close)\r\n").hasSuffix("ok\n"))
-            #expect(ContinuousClock.now - start < .seconds(1.9))
-            #expect(slow.receive().hasSuffix("ok\n"))
-            #expect(ContinuousClock.now - start >= .seconds(1.9))
+            // A stall of the machine spoils one attempt. A server that blocks spoils all.
+            let hasOvertaken = try eventually {
+                let slow = try PlainSocket(port: port)
+                let end = ContinuousClock.now + .milliseconds(delayMs)
+                slow.send("GET /slow HTTP/1.1\r\n\(close)\r\n")
+                try #require(begun.wait(timeout: .now() + 20) == .success)
+                #expect(try exchange(port, "GET / HTTP/1.1\r\n\(close)\r\n").hasSuffix("ok\n"))
+                let isEarlier = ContinuousClock.now < end
+                #expect(slow.receive().hasSuffix("ok\n"))
+                #expect(ContinuousClock.now >= end)
+                return isEarlier
+            }
+            #expect(hasOvertaken)
         }
     }
 

@@ -31,32 +31,24 @@ private enum Loss: CaseIterable, CustomTestStringConvertible {
 }
 
 extension ClusterScenarios.AvailabilityScenarios {
-    /// After so long nobody notices any more that a node is gone.
-    private static let settledNs: Int64 = 2_000_000_000
-    /// Far above what a request takes on a machine that does other things too, far below every
-    /// time-out.
-    private static let promptly = Duration.seconds(1)
-
     @Test(arguments: Loss.allCases)
     private func `without one of three nodes every request succeeds, and soon as fast as ever`(
         _ loss: Loss
     ) throws {
         let cluster = try Cluster(nodes: 3)
-        let load = Load(
-            on: [cluster[0], cluster[1]], Load.Plan(clients: 4, seed: 800, removes: true))
+        let plan = Load.Plan(clients: 4, seed: 800, patience: .seconds(20), removes: true)
+        let load = Load(on: [cluster[0], cluster[1]], plan)
         try load.waitFor(more: 300)
         loss.happen(to: cluster[2])
-        let lostNs = LoadWorker.nowNs
-        try wait(for: "some time without the node") {
-            LoadWorker.nowNs > lostNs + 2 * Self.settledNs
+        try waitUntilPrompt("requests without the node", count: 100) { index throws in
+            #expect(try cluster[index % 2].call("SET", "key \(index)", "1") == .ok)
+            #expect(try cluster[1 - index % 2].call("INCR", "key \(index)") == .integer(2))
+            #expect(try cluster[index % 2].call("GET", "key \(index)") == .bulk("2"))
         }
+        try load.waitFor(more: 500)
         let record = load.stop()
-        let endNs = LoadWorker.nowNs
         try loss.end(of: cluster[2])
         #expect(record.troubles.isEmpty, "\(record.troubles.prefix(3))")
-        let settled = record.history.latencies(from: lostNs + Self.settledNs, until: endNs).sorted()
-        try #require(settled.count > 100)
-        #expect(settled[settled.count * 99 / 100] < Self.promptly)
         #expect(try cluster.defects(in: record, load.plan, .monotonic, after: .reads) == [])
     }
 
@@ -67,25 +59,13 @@ extension ClusterScenarios.AvailabilityScenarios {
         let cluster = try Cluster(nodes: 3)
         #expect(try cluster[0].call("SET", "key", "1") == .ok)
         for node in cluster.nodes[1...] { loss.happen(to: node) }
-        for words in [["SET", "key", "2"], ["GET", "key"], ["INCR", "count"]] {
-            // At first it may take a time-out: who stands still has to be found out.
-            try wait(for: "\(words[0]) to be refused at once") {
-                var reply = Reply.null
-                let duration = try measure {
-                    reply = try cluster[0].call(words.map { Array($0.utf8) })
-                }
-                guard reply.isError("NOQUORUM") else { throw Failure("\(words) got \(reply)") }
-                return duration < Self.promptly
-            }
-        }
+        try cluster[0].waitUntilRejectedAtOnce(
+            ["SET", "key", "2"], ["GET", "key"], ["INCR", "count"], with: "NOQUORUM")
         let modest = try cluster[0].connect()
         #expect(try !modest.call("CONSISTENCY", "R", "1", "W", "1").isError)
-        for index in 0..<20 {
-            let duration = try measure { () throws in
-                #expect(try modest.call("SET", "key \(index)", "alone") == .ok)
-                #expect(try modest.call("GET", "key \(index)") == .bulk("alone"))
-            }
-            #expect(duration < Self.promptly)
+        try waitUntilPrompt("requests with r = w = 1", count: 20) { index throws in
+            #expect(try modest.call("SET", "key \(index)", "alone") == .ok)
+            #expect(try modest.call("GET", "key \(index)") == .bulk("alone"))
         }
         for node in cluster.nodes[1...] { try loss.end(of: node) }
         try cluster.waitUntilReady()

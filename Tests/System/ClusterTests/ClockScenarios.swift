@@ -94,22 +94,22 @@ extension ClusterScenarios {
                 }
                 #expect((10_000...21_000).contains(ms))
             }
-            // Short ones end, everywhere, and not before.
-            for node in cluster.nodes {
-                #expect(try node.call("SET", "short", "x", "PX", "3000") == .ok)
-                let setAt = ContinuousClock.now
-                for reader in cluster.nodes where setAt.duration(to: .now) < .seconds(2) {
-                    #expect(try reader.call("GET", "short") == .bulk("x"))
+            // Short ones end everywhere: not before their time, and soon after it.
+            let keys = cluster.nodes.map { "short:\($0.name)" }
+            let earliest = Deadline(in: .seconds(2))
+            for (node, key) in zip(cluster.nodes, keys) {
+                #expect(try node.call("SET", key, "x", "PX", "3000") == .ok)
+            }
+            let latest = Deadline(in: .seconds(5))
+            try wait(for: "the keys to expire") {
+                let mustBeGone = latest.hasPassed
+                let values = try cluster.nodes.flatMap { node in
+                    try keys.map { try node.call("GET", $0) }
                 }
-                try wait(for: "the key to expire") { try node.call("GET", "short") == .null }
-                #expect(setAt.duration(to: .now) > .seconds(2))
-                // The nodes' clocks need not agree to the last millisecond.
-                for reader in cluster.nodes {
-                    try wait(for: "the key to expire at \(reader.name)") {
-                        try reader.call("GET", "short") == .null
-                    }
-                }
-                #expect(setAt.duration(to: .now) < .seconds(5))
+                let areGone = values.allSatisfy { $0 == .null }
+                #expect(values.allSatisfy { $0 == .bulk("x") } || earliest.hasPassed, "\(values)")
+                #expect(areGone || !mustBeGone, "\(values)")
+                return areGone
             }
         }
 

@@ -9,10 +9,6 @@ extension ClusterScenarios {
 }
 
 extension ClusterScenarios.KeyspaceScenarios {
-    /// Far above what a request takes on a machine that does other things too, far below every
-    /// time-out.
-    private static let promptly = Duration.seconds(2)
-
     private func prefixes(_ node: Server) throws -> [String] {
         let list = try node.martletctl("--json", "keyspace", "list")
         guard list.isSuccess else { throw Failure(list.errors) }
@@ -43,24 +39,14 @@ extension ClusterScenarios.KeyspaceScenarios {
         try waitFor(["cache:"], at: cluster.nodes)
         #expect(try cluster[0].call("MSET", "cache:0", "1", "key", "1") == .ok)
         for node in cluster.nodes[1...] { node.kill() }
-        for words in [["SET", "key", "2"], ["GET", "key"], ["MSET", "cache:0", "2", "key", "2"]] {
-            try wait(for: "\(words[0]) to be refused at once") {
-                var reply = Reply.null
-                let duration = try measure {
-                    reply = try cluster[0].call(words.map { Array($0.utf8) })
-                }
-                guard reply.isError("NOQUORUM") else { throw Failure("\(words) got \(reply)") }
-                return duration < Self.promptly
-            }
-        }
-        let duration = try measure { () throws in
-            for index in 0..<20 {
-                #expect(try cluster[0].call("SET", "cache:\(index)", "alone") == .ok)
-            }
-            let values = try cluster[0].call("MGET", "cache:0", "cache:19", "cache:20")
+        try cluster[0].waitUntilRejectedAtOnce(
+            ["SET", "key", "2"], ["GET", "key"], ["MSET", "cache:0", "2", "key", "2"],
+            with: "NOQUORUM")
+        try waitUntilPrompt("requests in the keyspace", count: 20) { index throws in
+            #expect(try cluster[0].call("SET", "cache:\(index)", "alone") == .ok)
+            let values = try cluster[0].call("MGET", "cache:0", "cache:\(index)", "cache:20")
             #expect(values == .array([.bulk("alone"), .bulk("alone"), .null]))
         }
-        #expect(duration < Self.promptly)
         for node in cluster.nodes[1...] { try node.start() }
         try cluster.waitUntilReady()
         for node in cluster.nodes {

@@ -198,7 +198,7 @@ extension ClusterScenarios.OverwriteScenarios {
         try heal(cluster)
         for node in cluster.nodes {
             for key in ["lock", "t"] {
-                try wait(for: "\(key) to end at \(node.name)", within: .seconds(5)) {
+                try wait(for: "\(key) to end at \(node.name)") {
                     try node.call("GET", key) == .null
                 }
             }

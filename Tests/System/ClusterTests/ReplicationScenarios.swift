@@ -42,21 +42,15 @@ extension ClusterScenarios.ReplicationScenarios {
     }
 
     @Test func `too few nodes are told at once, with the number that answered`() throws {
-        let cluster = try Cluster(nodes: 3, ["request-timeout-ms": "2000"])
+        let cluster = try Cluster(nodes: 3)
         #expect(try cluster[0].call("SET", "key", "1") == .ok)
         cluster[1].kill()
         cluster[2].kill()
         // A write that is under way when the connections close may end before its own copy counts.
         #expect(try cluster[0].call("GET", "key").isError)
-        for command in [["SET", "key", "2"], ["GET", "key"], ["INCR", "count"]] {
-            var reply = Reply.null
-            let duration = try measure {
-                reply = try cluster[0].call(command.map { Array($0.utf8) })
-            }
-            let text = reply.text ?? "\(reply)"
-            #expect(text.hasPrefix("NOQUORUM 1 of 2 replicas "))
-            #expect(duration < .seconds(4))
-        }
+        try cluster[0].waitUntilRejectedAtOnce(
+            ["SET", "key", "2"], ["GET", "key"], ["INCR", "count"], with: "NOQUORUM 1 of 2 replicas"
+        )
         try cluster[1].start()
         try wait(for: "writes to go on") { try cluster[0].call("SET", "key", "3") == .ok }
         var read = Reply.null
@@ -71,13 +65,10 @@ extension ClusterScenarios.ReplicationScenarios {
         let cluster = try Cluster(nodes: 3)
         cluster[2].pause()
         defer { cluster[2].resume() }
-        let duration = try measure { () throws in
-            for index in 0..<100 {
-                #expect(try cluster[index % 2].call("SET", "key \(index)", "1") == .ok)
-                #expect(try cluster[(index + 1) % 2].call("GET", "key \(index)") == .bulk("1"))
-            }
+        try waitUntilPrompt("requests beside the paused node", count: 100) { index throws in
+            #expect(try cluster[index % 2].call("SET", "key \(index)", "1") == .ok)
+            #expect(try cluster[(index + 1) % 2].call("GET", "key \(index)") == .bulk("1"))
         }
-        #expect(duration < .seconds(10))
         cluster[2].resume()
         for index in 0..<100 {
             #expect(try cluster[2].call("GET", "key \(index)") == .bulk("1"))

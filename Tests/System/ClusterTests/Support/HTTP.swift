@@ -8,13 +8,14 @@ struct HTTPAnswer {
 
 enum HTTP {
     static func get(_ path: String, at endpoint: Endpoint) throws -> HTTPAnswer {
-        let text = String(decoding: try exchange("GET \(path)", endpoint), as: UTF8.self)
-        let parts = text.split(separator: "\r\n\r\n", maxSplits: 1)
-        let words = text.split(separator: " ", maxSplits: 2)
+        let bytes = try exchange("GET \(path)", endpoint)
+        let headEnd = bytes.firstRange(of: "\r\n\r\n".utf8)?.upperBound ?? bytes.endIndex
+        let head = String(decoding: bytes[..<headEnd], as: UTF8.self)
+        let words = head.split(separator: " ", maxSplits: 2)
         guard words.count > 1, let status = Int(words[1]) else {
-            throw Failure("not an HTTP answer: \(text.prefix(200))")
+            throw Failure("not an HTTP answer: \(head.prefix(200))")
         }
-        return HTTPAnswer(status: status, body: parts.count > 1 ? String(parts[1]) : "")
+        return HTTPAnswer(status: status, body: String(decoding: bytes[headEnd...], as: UTF8.self))
     }
 
     private static func exchange(_ request: String, _ endpoint: Endpoint) throws -> [UInt8] {

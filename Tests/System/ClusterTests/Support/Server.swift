@@ -1,4 +1,5 @@
 import Foundation
+import MartletEssentials
 import MartletRESP
 
 /// One `martlet` process with its data directory, ports and logs; it may be ended and started
@@ -173,9 +174,8 @@ final class Server {
 
     /// The sum of one metric over its labels.
     func metric(_ name: String) throws -> Double {
-        let lines = try get("/metrics").body.split(separator: "\n")
-        let values = lines.filter { $0.hasPrefix(name + " ") || $0.hasPrefix(name + "{") }
-        return values.compactMap { $0.split(separator: " ").last.flatMap { Double($0) } }
-            .reduce(0, +)
+        let family = try report("metrics?pattern=" + name)["metrics"]?.elements.first
+        let samples = family?["samples"]?.elements ?? []
+        return samples.compactMap { $0["value"]?.number }.reduce(0, +)
     }
 }

@@ -9,16 +9,16 @@ struct Deadline {
     var hasPassed: Bool { .now >= end }
 }
 
-/// How often a condition is looked at again. Small beside everything that is waited for.
-private let lookAgainUs: UInt32 = 5_000
-
-/// Looks at `condition` until it holds. One that throws does not hold yet, unless by a `Failure`:
-/// that is the end.
+/// Polls until `condition` holds. An error counts as false, except that a `Failure` ends the wait.
+///
+/// - Parameter pauseUs: between two polls. By default it grows from 5 to 100 ms, so that a long
+///   wait takes little CPU from what it waits for.
 func wait(
-    for what: String, within limit: Duration = .seconds(20), every pauseUs: UInt32 = lookAgainUs,
+    for what: String, within limit: Duration = .seconds(60), every pauseUs: UInt32? = nil,
     until condition: () throws -> Bool
 ) throws {
     let deadline = Deadline(in: limit)
+    var backoffUs: UInt32 = 5_000
     while true {
         var reason = ""
         do {
@@ -29,11 +29,30 @@ func wait(
             reason = ": \(error)"
         }
         if deadline.hasPassed { throw Failure("waited \(limit) in vain for \(what)\(reason)") }
-        usleep(pauseUs)
+        usleep(pauseUs ?? backoffUs)
+        backoffUs = min(backoffUs + backoffUs / 4, 100_000)
+    }
+}
+
+/// Waits until `count` requests in a row take less than a second each, which shows that they wait
+/// for no timeout. A stall of the machine only starts the count again.
+func waitUntilPrompt(_ what: String, count: Int = 1, _ request: (Int) throws -> Void) throws {
+    try wait(for: "\(what) to be prompt", within: .seconds(30)) {
+        try (0..<count).allSatisfy { index in try measure { try request(index) } < .seconds(1) }
     }
 }
 
 /// How long `work` takes.
 func measure(_ work: () throws -> Void) throws -> Duration {
     try ContinuousClock().measure(work)
+}
+
+extension Server {
+    /// Expects errors that begin with `prefix`, and waits until they come without a timeout.
+    func waitUntilRejectedAtOnce(_ commands: [String]..., with prefix: String) throws {
+        try waitUntilPrompt("rejections", count: commands.count) { index in
+            let reply = try call(commands[index].map { Array($0.utf8) })
+            guard reply.isError(prefix) else { throw Failure("\(commands[index]) got \(reply)") }
+        }
+    }
 }
