@@ -12,15 +12,51 @@ let portable: [SwiftSetting] = [
     .enableUpcomingFeature("NonisolatedNonsendingByDefault"),
 ]
 
-/// Whether two hold one property at a time, which the compiler cannot always say, is looked at
-/// while a program runs. That costs a request a tenth of its instructions, so programs for users do
-/// without, and `tools/test` and debug builds look.
-let strict: [SwiftSetting] =
-    [.unsafeFlags(["-enforce-exclusivity=unchecked"], .when(configuration: .release))] + portable
+/// What a build is for. `tools/build` sets it, and docs/contributing.md compares them.
+enum Profile: String { case package, run, soak, test, debug }
 
-/// Lets the optimiser look into other targets further than by itself: 1 to 2 % less for a request.
-let optimised: [SwiftSetting] =
-    [.unsafeFlags(["-cross-module-optimization"], .when(configuration: .release))]
+let profile: Profile = {
+    let name = Context.environment["MARTLET_PROFILE"] ?? "package"
+    guard let known = Profile(rawValue: name) else { fatalError("MARTLET_PROFILE: no \(name)") }
+    return known
+}()
+
+/// Compiler flags for release builds, if `condition` holds.
+func release(_ flags: String..., if condition: Bool = true) -> [SwiftSetting] {
+    condition ? [.unsafeFlags(flags, .when(configuration: .release))] : []
+}
+
+/// Dynamic exclusivity checks cost a request a tenth of its instructions, so only tests and debug
+/// builds have them.
+let strict = release("-enforce-exclusivity=unchecked", if: profile != .test) + portable
+
+/// Optimizing a target takes six times as long as compiling it. No request runs through these.
+let cold = [
+    "Admin", "BackupStore", "Backups", "Logging", "MartletBuild", "Settings", "martlet-sim",
+    "martletctl",
+]
+/// Tests spend less time in these than it takes to optimize them.
+let coldInTests = [
+    "Following", "MartletClient", "MartletClientFoundation", "martlet-bench", "martlet-dump",
+]
+
+/// Flags that shorten the build of a target, except for packages.
+func quickBuild(_ folder: String, isCold: Bool = false) -> [SwiftSetting] {
+    guard profile != .package else { return [] }
+    let isCold = isCold || cold.contains(folder) || profile == .test && coldInTests.contains(folder)
+    // One LLVM module per file is more work than one per target, but it can use the idle processors
+    // at the end of a build.
+    let isLast = folder == "Server" && profile == .run
+    let scheduler = Context.packageDirectory + "/tools/lib/build/scheduled-frontend"
+    return release("-Onone", "-no-emit-module-separately-wmo", if: isCold)
+        + release("-driver-use-frontend-path", scheduler)
+        + release("-Xfrontend", "-enable-single-module-llvm-emission", if: !isLast)
+        // These verifiers check the compiler, not the program.
+        + release("-Xfrontend", "-disable-llvm-verify", "-Xfrontend", "-sil-verify-none")
+}
+
+/// Aggressive cross-module optimization saves a request 1 to 2 %.
+let optimised = release("-cross-module-optimization", if: profile == .package)
 
 /// The folders of `Sources`, and the targets in each.
 let groups: [String: [String]] = [
@@ -29,8 +65,8 @@ let groups: [String: [String]] = [
     "Protocol": ["PeerProtocol", "RDB", "RESP", "ScriptInterface"],
     "Cluster": ["Consensus", "ControlPlane", "Membership", "Placement"],
     "Data": [
-        "AccessControl", "AntiEntropy", "Backups", "Commands", "Engine", "Jobs", "Replication",
-        "Following", "Sessions",
+        "AccessControl", "AntiEntropy", "Backups", "Commands", "Engine", "EngineInterface",
+        "Following", "Jobs", "Replication", "Sessions",
     ],
     "Node": [
         "Admin", "BackupStore", "Platform", "Scripting", "Server", "Settings", "Storage", "TLS",
@@ -80,31 +116,29 @@ func system(_ folder: String, pkgConfig: String? = nil, package: String) -> Targ
 func shared(_ folder: String, _ dependencies: [String] = []) -> Target {
     .target(
         name: module(folder), dependencies: modules(dependencies), path: sources(folder),
-        swiftSettings: portable)
+        swiftSettings: portable + quickBuild(folder))
 }
 
 func library(_ folder: String, _ dependencies: [String] = []) -> Target {
     .target(
         name: module(folder), dependencies: modules(dependencies), path: sources(folder),
-        swiftSettings: strict + optimised)
+        swiftSettings: strict + optimised + quickBuild(folder))
 }
 
 func program(_ folder: String, _ dependencies: [String]) -> Target {
     .executableTarget(
         name: folder, dependencies: modules(dependencies), path: sources(folder),
-        swiftSettings: strict + optimised)
+        swiftSettings: strict + optimised + quickBuild(folder))
 }
 
-/// Injected bugs exist in debug builds, and in release builds made with `MARTLET_INJECTED_BUGS` in
-/// the environment. Other builds have neither the hooks nor the names of the bugs.
+/// Injected bugs exist in debug builds, and in release builds for tests and soaks or with
+/// `MARTLET_INJECTED_BUGS` in the environment. Other builds have neither the hooks nor the names of
+/// the bugs.
 let injection: [SwiftSetting] =
-    Context.environment["MARTLET_INJECTED_BUGS"] != nil
+    [.test, .soak].contains(profile) || Context.environment["MARTLET_INJECTED_BUGS"] != nil
     ? [.define("MARTLET_INJECTED_BUGS")]
-    : [
-        .define("MARTLET_INJECTED_BUGS", .when(configuration: .debug)),
-        .unsafeFlags(
-            ["-Xfrontend", "-disable-reflection-metadata"], .when(configuration: .release)),
-    ]
+    : [.define("MARTLET_INJECTED_BUGS", .when(configuration: .debug))]
+        + release("-Xfrontend", "-disable-reflection-metadata")
 
 extension Target {
     func with(_ settings: [SwiftSetting]) -> Target {
@@ -118,33 +152,20 @@ extension Target {
         exclude += inputs
         return self
     }
-
-    /// Keeps dynamic exclusivity checks off when `tools/test` turns them on for all targets.
-    func skippingExclusivityChecks() -> Target {
-        let flags = ["-Xfrontend", "-enforce-exclusivity=unchecked"]
-        swiftSettings?.append(.unsafeFlags(flags, .when(configuration: .release)))
-        return self
-    }
 }
-
-/// Optimising what checks takes longer than it saves, also where what is checked is optimised.
-let plain: [SwiftSetting] = [.unsafeFlags(["-Onone"], .when(configuration: .release))]
-
-/// For targets whose speed no test depends on. `tools/test` builds them in a quarter of the time.
-let plainInTests = Context.environment["MARTLET_INJECTED_BUGS"] != nil ? plain : []
 
 /// - Parameter data: folders of text that tests read where they lie.
 func tests(_ folder: String, _ dependencies: [String], data: [String] = []) -> Target {
     .testTarget(
         name: folder, dependencies: modules(dependencies), path: testSources(folder), exclude: data,
-        swiftSettings: strict + plain)
+        swiftSettings: strict + quickBuild(folder, isCold: true))
 }
 
 /// What test targets share. It stands beside them, and the product uses nothing of it.
 func support(_ folder: String, _ dependencies: [String] = []) -> Target {
     .target(
         name: module(folder), dependencies: modules(dependencies), path: "Tests/Support/\(folder)",
-        swiftSettings: strict)
+        swiftSettings: strict + quickBuild(folder, isCold: true))
 }
 
 /// As a shared library RocksDB calls the loader for a thread's counters at every comparison of
@@ -179,9 +200,13 @@ let package = Package(
     targets: [
         // C libraries, all from Debian's packages.
         system("CRocksDB", package: "librocksdb-dev"),
-        // What the C API of RocksDB leaves out.
+        // What the C API of RocksDB leaves out. `all.cc` includes the parts.
         .target(
             name: module("CRocksDBEvents"), path: sources("CRocksDBEvents"),
+            exclude: [
+                "backups", "blocks", "checksum", "events", "files", "ingest", "memtable", "order",
+                "snapshots", "table_file", "tables", "versions", "yield",
+            ].map { $0 + ".cc" },
             linkerSettings: rocksDB.map { .linkedLibrary($0) }
                 + [.unsafeFlags(["-Xlinker", "--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm"])]),
         // The sandbox around Lua, which cannot be Swift: Lua raises errors with longjmp.
@@ -242,25 +267,30 @@ let package = Package(
                 "Placement",
             ]),
         library(
+            "EngineInterface",
+            [
+                "AntiEntropy", "Commands", "Essentials", "Injection", "Membership", "PeerProtocol",
+                "Placement", "RESP", "Records",
+            ]),
+        library(
             "Engine",
             [
-                "AntiEntropy", "Causality", "Commands", "Consensus", "Essentials", "Hashing",
-                "Injection", "Membership", "Objects", "PeerProtocol", "Placement", "RESP",
-                "Records",
-                "Replication",
+                "AntiEntropy", "Causality", "Commands", "Consensus", "EngineInterface",
+                "Essentials", "Hashing", "Injection", "Membership", "Objects", "PeerProtocol",
+                "Placement", "RESP", "Records", "Replication",
             ]),
         library(
             "Jobs",
             [
-                "Causality", "Commands", "Engine", "Essentials", "Membership", "Objects",
+                "Causality", "Commands", "EngineInterface", "Essentials", "Membership", "Objects",
                 "Placement", "RESP", "Records",
             ]),
         library(
             "Sessions",
             [
-                "AccessControl", "Commands", "Engine", "Essentials", "HashSlots", "Hashing",
-                "Injection", "Jobs", "Membership", "PeerProtocol", "Placement", "RDB", "RESP",
-                "Records", "ScriptInterface",
+                "AccessControl", "Commands", "EngineInterface", "Essentials", "HashSlots",
+                "Hashing", "Injection", "Jobs", "Membership", "PeerProtocol", "Placement", "RDB",
+                "RESP", "Records", "ScriptInterface",
             ]),
         // Edges.
         shared("TLS"),
@@ -272,10 +302,10 @@ let package = Package(
         library(
             "Settings",
             [
-                "Backups", "Commands", "Essentials", "Logging", "Membership",
-                "MartletBuild", "Placement",
-                "Platform",
-            ]),
+                "Backups", "Commands", "Essentials", "Logging", "MartletBuild", "Membership",
+                "Placement", "Platform",
+            ]
+        ),
         library(
             "Admin",
             [
@@ -284,7 +314,7 @@ let package = Package(
                 "Membership",
                 "Placement", "Platform", "Settings",
             ]
-        ).using(plugin: "MartletEmbedPlugin", inputs: ["Dashboard"]).with(plainInTests),
+        ).using(plugin: "MartletEmbedPlugin", inputs: ["Dashboard"]),
         // Layer 4.
         library(
             "Server",
@@ -303,7 +333,7 @@ let package = Package(
                 "Essentials", "Hashing", "Histories", "Injection", "Jobs", "Membership", "Objects",
                 "PeerProtocol", "Placement", "RESP", "Records", "ScriptInterface", "Sessions",
             ]
-        ).skippingExclusivityChecks(),
+        ).with(release("-enforce-exclusivity=unchecked")),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
         shared("MartletClientFoundation", ["MartletClient"]),
         // Layer 5.
@@ -311,7 +341,7 @@ let package = Package(
         program(
             "martletctl",
             ["Backups", "Essentials", "MartletBuild", "Placement", "Platform", "TLS"]
-        ).with(plainInTests),
+        ),
         program(
             "martlet-bench",
             [
@@ -331,7 +361,7 @@ let package = Package(
                 "Essentials", "Injection", "MartletBuild", "Membership", "Placement", "Platform",
                 "Simulator",
             ]
-        ).with(plainInTests),
+        ),
 
         support("TestStorage", ["Essentials", "Records", "Storage"]),
         support("TestSupport", ["Logging"]),
@@ -377,7 +407,7 @@ let package = Package(
         tests(
             "SessionsTests",
             [
-                "Commands", "Engine", "Essentials", "Jobs", "Membership", "PeerProtocol",
+                "Commands", "EngineInterface", "Essentials", "Jobs", "Membership", "PeerProtocol",
                 "Placement", "RESP", "Records", "Scripting", "Sessions",
             ]),
         tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
@@ -415,7 +445,7 @@ let package = Package(
             "ClusterTests",
             [
                 "Essentials", "Hashing", "Histories", "MartletClient", "PeerProtocol", "Platform",
-                "RESP", "Simulator", "TestSupport",
+                "RESP", "TestSupport",
             ],
             data: ["Clients", "Programs"]),
         tests(
@@ -429,8 +459,9 @@ let package = Package(
     ]
 )
 
-// SwiftPM links all tests into one program. For `tools/test --target`, keep only the targets that
-// `MARTLET_ONLY_TARGETS` names, separated by spaces, and their dependencies.
+// SwiftPM builds one product or all, and links all tests into one program. To build a selection at
+// once, keep only the targets that `MARTLET_ONLY_TARGETS` names, separated by spaces, and their
+// dependencies.
 if let names = Context.environment["MARTLET_ONLY_TARGETS"] {
     var pending = names.split(separator: " ").map(String.init)
     var kept = Set<String>()

@@ -12,7 +12,7 @@ struct KeyPatterns: Sendable {
         /// A command that touches only metadata, such as `EXISTS`, needs any pattern that matches.
         static func needed(for access: KeyAccess) -> Rights {
             var rights: Rights = access.contains(.access) ? .read : []
-            if !access.isDisjoint(with: [.insert, .update, .delete]) { rights.insert(.write) }
+            if access.writes { rights.insert(.write) }
             return rights
         }
     }

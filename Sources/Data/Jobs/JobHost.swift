@@ -1,5 +1,5 @@
 public import MartletCommands
-public import MartletEngine
+public import MartletEngineInterface
 public import MartletEssentials
 public import MartletMembership
 public import MartletRESP

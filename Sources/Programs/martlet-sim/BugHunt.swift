@@ -40,7 +40,7 @@ struct BugHunt: Sendable {
         guard !canInjectBugs else { return }
         throw .usage(
             "this build has no injected bugs; run tools/soak bugs, or build with "
-                + "MARTLET_INJECTED_BUGS=1 swift build -c release --product martlet-sim")
+                + "tools/build --profile soak martlet-sim")
     }
 
     static func bug(named name: String) throws(Failure) -> PlantedBug {

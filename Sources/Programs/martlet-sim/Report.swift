@@ -63,9 +63,8 @@ enum Report {
         let (all, never) = (pairs.all, pairs.neverExercised)
         var text = "\n\(Figures.grouped(never.count)) of \(Figures.grouped(all.count)) pairs of "
         text += "faults and actions were never exercised\n"
-        for pair in never.prefix(pairsNamedMax) { text += "  \(pair.first) + \(pair.second)\n" }
-        if never.count > pairsNamedMax {
-            text += "  and \(Figures.grouped(never.count - pairsNamedMax)) more (see --json)\n"
+        if never.count <= pairsNamedMax {
+            for pair in never { text += "  \(pair.first) + \(pair.second)\n" }
         }
         if never.isEmpty, let rarest = all.min(by: { $0.runs < $1.runs }) {
             text += "the rarest, in \(rarest.runs) runs: \(rarest.first) + \(rarest.second)\n"

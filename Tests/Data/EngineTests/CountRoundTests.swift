@@ -2,7 +2,7 @@ import MartletEssentials
 import MartletRESP
 import Testing
 
-@testable import MartletEngine
+@testable import MartletEngineInterface
 
 /// Adding up what members tell of their keys.
 @Suite struct CountRoundTests {

@@ -2,7 +2,7 @@ import MartletPlacement
 import MartletRESP
 import Testing
 
-@testable import MartletEngine
+@testable import MartletEngineInterface
 
 @Suite struct KeyCountTests {
     private func count(_ counted: Int, change: Int, of held: Int, seen: Int) -> KeyCount {

@@ -64,7 +64,9 @@ import Testing
         }
         for _ in 0..<2 { one.call("INCR k") }
         #expect(!isSettled())
-        for node in 1...3 { one.cluster.post(.pausedForBackup(true), to: node, shard: 0) }
+        for node in 1...3 {
+            one.cluster.post(.instructed(.pausedForBackup(true)), to: node, shard: 0)
+        }
         #expect(isSettled())
         one.call("INCR k")
         #expect(isSettled())

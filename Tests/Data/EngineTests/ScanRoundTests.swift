@@ -3,7 +3,7 @@ import MartletPlacement
 import MartletRESP
 import Testing
 
-@testable import MartletEngine
+@testable import MartletEngineInterface
 
 /// What several replicas say together of which keys there are.
 @Suite struct ScanRoundTests {

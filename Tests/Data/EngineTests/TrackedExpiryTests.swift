@@ -16,7 +16,8 @@ import Testing
             let cluster = nodes.cluster
             for node in 1...3 {
                 cluster.post(
-                    .feedChanged(FeedInterest(events: [], tracks: true)), to: node, shard: 0)
+                    .instructed(.feedChanged(FeedInterest(events: [], tracks: true))), to: node,
+                    shard: 0)
             }
             cluster[nodes.home].hiddenSkewMs = 400
             #expect(nodes.call("SET k v PX 1000") == .ok)

@@ -1,5 +1,5 @@
 import MartletCommands
-import MartletEngine
+import MartletEngineInterface
 import MartletEssentials
 import MartletPlacement
 import MartletRESP
@@ -18,7 +18,7 @@ import Testing
             for reply in [.bulk([]), TransactionStep.lost, read, TransactionStep.lost] {
                 if let key = harness.requestedKeys.first { try harness.answer(key, reply) }
             }
-            let isResolved = harness.events.contains {
+            let isResolved = harness.instructions.contains {
                 if case .transactionRecovered(_, .resolved) = $0 { true } else { false }
             }
             #expect(isResolved == !read.isError)

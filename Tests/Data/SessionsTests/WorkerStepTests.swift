@@ -1,5 +1,5 @@
 import MartletCommands
-import MartletEngine
+import MartletEngineInterface
 import MartletRESP
 import Testing
 

@@ -1,4 +1,4 @@
-import MartletEngine
+import MartletEngineInterface
 import MartletEssentials
 import MartletMembership
 import Testing

@@ -22,14 +22,21 @@ import Testing
         var named: Set<String> = []
     }
 
+    private static let capitals = "ABCDEFGHIJKLMNOPQRSTUVWXYZ".map { String($0) }
+
     private static let parts = Repository.sources.filter { $0.target == "Engine" }
         .reduce(into: [String: Part]()) { parts, file in
             let name = String(file.path.split(separator: "/")[3])
-            for line in file.codeLines { read(line, into: &parts[name, default: Part()]) }
+            // Only lines with a capital letter name a type.
+            for index in file.codeLines.indices(containing: capitals) {
+                read(file.codeLines[index], into: &parts[name, default: Part()])
+            }
         }
 
     private static func read(_ line: String, into part: inout Part) {
-        let words = line.utf8.split { $0 < 48 || 58...64 ~= $0 || 91...94 ~= $0 || $0 > 122 }
+        let words = Array(line.utf8).split { (byte: UInt8) in
+            byte < 48 || (byte >= 58 && byte <= 64) || (byte >= 91 && byte <= 94) || byte > 122
+        }
         var previous = ""
         for word in words.map({ String(decoding: $0, as: UTF8.self) }) {
             defer { previous = word }
@@ -73,14 +80,9 @@ import Testing
         let pure = LayerTable().pure.filter { $0 != "Injection" }
         let form = /^ *if injected\(\.\w+\)(?:,.*| \{.*)$/
         for file in Repository.sources where pure.contains(file.target) {
-            for (index, line) in file.codeLines.enumerated()
-            where line.utf8.split(separator: 0x28).contains(where: Self.endsInHook) {
-                #expect(line.contains(form), "\(file.path):\(index + 1)")
+            for index in file.codeLines.indices(containing: ["injected(", "injected\n"]) {
+                #expect(file.codeLines[index].contains(form), "\(file.path):\(index + 1)")
             }
         }
-    }
-
-    private static func endsInHook(_ piece: Substring.UTF8View) -> Bool {
-        piece.suffix(8).elementsEqual("injected".utf8)
     }
 }

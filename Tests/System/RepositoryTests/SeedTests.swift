@@ -8,11 +8,12 @@ import Testing
             $0.path.hasPrefix("Tests/") && !$0.path.hasPrefix("Tests/System/RepositoryTests/")
                 && $0.path != "Tests/Support/TestSupport/Ports.swift"
         }
-        let unseeded =
-            /SystemRandomNumberGenerator|\.fromSystem\(|\.(?:random|randomElement|shuffled?)\(\)/
-        var found = files.flatMap { $0.code(matching: unseeded) }
+        var found = files.code(containing: [
+            "SystemRandomNumberGenerator", ".fromSystem(", ".random()", ".randomElement()",
+            ".shuffle()", ".shuffled()",
+        ])
         for file in files {
-            found += file.code(matching: /\.random\(in:/).filter { violation in
+            found += [file].code(containing: [".random(in:"]).filter { violation in
                 // The call may continue on the next lines.
                 !file.codeLines[(violation.line - 1)...].prefix(3).joined().contains("using:")
             }

@@ -3,14 +3,14 @@ import Testing
 /// Dependencies inside the server, preconditions and exhaustive switches.
 @Suite struct StructureTests {
     /// Each room says in one file, `…Host.swift`, what it uses of the shard and of the node.
-    @Test func `rooms of the server know neither the shard nor all of the node`() {
+    @Test func `rooms of the server know neither the shard nor all of the node`() throws {
         let rooms = ["Control", "Peering", "Upkeep"]
         for room in rooms {
             let files = Repository.sources.filter {
                 $0.path.hasPrefix("Sources/Node/Server/\(room)/")
             }
             #expect(files.contains { $0.path.hasSuffix("Host.swift") })
-            #expect(files.flatMap { $0.code(matching: /\b(?:Shard|NodeServices)\b/) } == [])
+            #expect(try files.code(naming: ["Shard", "NodeServices"]) == [])
         }
     }
 
@@ -18,7 +18,8 @@ import Testing
         let promise = /^ *\/\/\/ .*- Precondition\b/
         var count = 0
         for file in Repository.sources {
-            for index in file.lines.indices where file.lines[index].contains(promise) {
+            for index in file.lines.indices(containing: ["- Precondition"])
+            where file.lines[index].contains(promise) {
                 count += 1
                 let declaration = file.lines[index...].firstIndex {
                     !$0.contains(/^ *(?:\/\/\/|@)/)

@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 
 /// The rules are worth as much as what reads the source for them.
@@ -20,6 +21,15 @@ import Testing
 
     @Test func `a character stays in its column`() {
         #expect(CodeFilter.code(of: #"f("äöü", g)"#) == #"f(""""", g)"#)
+    }
+
+    @Test func `a search finds each line of code that has a word, once`() throws {
+        let text = "one\n\n// one\nlet ä = \"äb one\" + ones\ntwo(one)"
+        let files = [SourceFile(path: "Sources/Base/A/B.swift", text: text)]
+        #expect(Array(files[0].lines) == text.components(separatedBy: "\n"))
+        #expect(files[0].lines.indices(containing: ["one"]) == [0, 2, 3, 4])
+        #expect(files.code(containing: ["two", "one"]).map(\.line) == [1, 4, 5])
+        #expect(try files.code(naming: ["one"]).map(\.line) == [1, 5])
     }
 
     @Test func `imports are found behind any modifiers`() {

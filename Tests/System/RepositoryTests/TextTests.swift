@@ -30,13 +30,13 @@ import Testing
         let places = ["home", "root", "Users", "work", "opt"].map { "/" + $0 + "/" }
         #expect(violations(of: places) == [])
         for path in Repository.prose + ["tools/run", "tools/test", "tools/setup"] {
-            #expect(places.filter { Repository.text(path).contains($0) } == [], "in \(path)")
+            #expect(Lines(Repository.text(path)).indices(containing: places) == [], "in \(path)")
         }
     }
 
     @Test func `an error is never dropped without a word`() {
         let dropped = /^ *(?:_ = )?try\?|\bcatch *(?:[\w.]+ *)?\{ *\}/
-        let found = Repository.sources.flatMap { $0.code(matching: dropped) }
+        let found = Repository.sources.code(containing: ["try?", "catch"], matching: dropped)
         let unexplained = found.filter { violation in
             // A comment at the end of the line, or above it, says why.
             guard let file = Repository.sources.first(where: { $0.path == violation.path })
@@ -47,16 +47,19 @@ import Testing
         #expect(unexplained == [])
     }
 
-    @Test func `names are words`() {
-        let abbreviations = /\b(?:ctx|mgr|vclock|preflist|apl|cfg|msg|buf|tmp|cnt|ptr)\b/
-        #expect(Repository.sources.flatMap { $0.code(matching: abbreviations) } == [])
+    @Test func `names are words`() throws {
+        let abbreviations = [
+            "ctx", "mgr", "vclock", "preflist", "apl", "cfg", "msg", "buf", "tmp", "cnt", "ptr",
+        ]
+        #expect(try Repository.sources.code(naming: abbreviations) == [])
     }
 
     @Test func `public types of pure targets say what they are`() {
         let pure = LayerTable().pure
         let declaration = /^public (?:final |indirect )?(?:struct|enum|class|protocol)\b/
         for file in Repository.sources where pure.contains(file.target) {
-            let undocumented = file.code(matching: declaration).filter { violation in
+            let types = file.code(containing: ["public "], matching: declaration)
+            let undocumented = types.filter { violation in
                 var above = violation.line - 2
                 while above >= 0, file.lines[above].hasPrefix("@") { above -= 1 }
                 return above < 0 || !file.lines[above].hasPrefix("///")
@@ -67,11 +70,7 @@ import Testing
 
     private func violations(of words: [String]) -> [Violation] {
         Repository.allSwift.flatMap { file in
-            file.lines.enumerated().compactMap { index, line in
-                guard words.contains(where: { line.contains($0) }) else { return nil }
-                return Violation(
-                    path: file.path, line: index + 1, text: Violation.trimmed(line))
-            }
+            file.lines.indices(containing: words).map(file.violation(at:))
         }
     }
 }

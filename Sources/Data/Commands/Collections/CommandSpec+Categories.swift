@@ -1,5 +1,6 @@
 extension CommandSpec {
     /// A command of a data type, whose ACL categories follow from its type and its flags.
+    @inline(never)
     init(
         _ name: String, arity: Int, type: (group: CommandGroup, category: CommandCategories),
         since: String, flags: CommandFlags, keys: [KeySpec], tips: [String] = [],

@@ -29,6 +29,8 @@ public struct CommandSpec: Sendable {
     let fieldOrder: FieldOrder?
     let implementation: CommandImplementation
 
+    // Inlining it into the tables, which run once, makes them slow to compile.
+    @inline(never)
     init(
         _ name: String, arity: Int, group: CommandGroup, since: String,
         flags: CommandFlags, categories: CommandCategories, keys: [KeySpec] = [],
@@ -70,7 +72,7 @@ public struct CommandSpec: Sendable {
 
     /// Whether it writes to the keyspace without naming keys, as `FLUSHALL` does.
     public var writesEveryKey: Bool {
-        keys.isEmpty && categories.isSuperset(of: [.keyspace, .write])
+        keys.isEmpty && categories.contains(.keyspace) && categories.contains(.write)
     }
 
     /// Redis' answer to a wrong number of arguments.
@@ -95,8 +97,17 @@ public enum CommandGroup: String, Sendable {
     case martlet
 }
 
+/// An option set of which the command tables have hundreds of literals.
+public protocol SpecOptions: OptionSet {}
+
+extension SpecOptions {
+    /// The standard initializer is unrolled and folded at each literal, which is slow to compile.
+    @inline(never)
+    public init(arrayLiteral options: Self...) { self = options.reduce(Self()) { $0.union($1) } }
+}
+
 /// Flags in the order in which Redis lists them.
-public struct CommandFlags: OptionSet, Sendable {
+public struct CommandFlags: SpecOptions, Sendable {
     public let rawValue: UInt32
     public init(rawValue: UInt32) { self.rawValue = rawValue }
 
@@ -123,6 +134,8 @@ public struct CommandFlags: OptionSet, Sendable {
     public static let allowBusy = CommandFlags(rawValue: 1 << 15)
     public static let skipSlowlog = CommandFlags(rawValue: 1 << 16)
 
+    public var accessesData: Bool { contains(.write) || contains(.readonly) }
+
     static let names = [
         "write", "readonly", "denyoom", "admin", "pubsub", "noscript", "blocking", "loading",
         "stale", "skip_monitor", "fast", "no_auth", "no_mandatory_keys", "no_multi", "movablekeys",
@@ -131,7 +144,7 @@ public struct CommandFlags: OptionSet, Sendable {
 }
 
 /// Categories of access control in the order in which Redis lists them.
-public struct CommandCategories: OptionSet, Sendable {
+public struct CommandCategories: SpecOptions, Sendable {
     public let rawValue: UInt32
     public init(rawValue: UInt32) { self.rawValue = rawValue }
 
@@ -165,7 +178,7 @@ public struct CommandCategories: OptionSet, Sendable {
 }
 
 /// What a command does to a key, in the order in which Redis lists it.
-public struct KeyAccess: OptionSet, Sendable {
+public struct KeyAccess: SpecOptions, Sendable {
     public let rawValue: UInt16
     public init(rawValue: UInt16) { self.rawValue = rawValue }
 
@@ -181,6 +194,8 @@ public struct KeyAccess: OptionSet, Sendable {
     public static let variable = KeyAccess(rawValue: 1 << 8)
     /// A shard channel, which clients route like a key.
     static let notKey = KeyAccess(rawValue: 1 << 9)
+
+    public var writes: Bool { contains(.insert) || contains(.update) || contains(.delete) }
 
     static let names = [
         "RO", "RW", "OW", "RM", "access", "update", "insert", "delete", "variable_flags", "not_key",

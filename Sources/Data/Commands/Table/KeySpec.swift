@@ -34,6 +34,7 @@ public struct KeySpec: Sendable {
     /// Redis' remark in `COMMAND INFO`.
     let notes: String?
 
+    @inline(never)
     init(
         from first: Int, last: Int, step: Int, _ access: KeyAccess, notes: String? = nil,
         conditional: ConditionalAccess? = nil

@@ -5,8 +5,7 @@ internal import MartletRESP
 enum CoordinationError {
     static let abandoned = Reply.error(
         "TRYAGAIN", .unknown, "keys were moved or flushed while the command ran")
-    static let topologyChanging = Reply.error(
-        "TRYAGAIN", .notDone, "the cluster's topology is changing")
+    static let topologyChanging = Reply.topologyChanging
     static let epochUnconfirmed = Reply.error(
         "TRYAGAIN", .notDone, "the other members have not told yet by what they serve")
     static let writesHeld = Reply.error(

@@ -55,9 +55,10 @@ public struct DataPlane: Sendable {
         switch consume event {
         case .requested(let request): coordination.admit(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
-        case .transactionRecovered(let id, let outcome):
+        case .instructed(.transactionRecovered(let id, let outcome)):
             coordination.noteRecovered(id, isResolved: outcome == .resolved, &store, &context)
-        case .leaseRenewed(let id, let ms): coordination.renewLease(of: id, ms: ms, context.now)
+        case .instructed(.leaseRenewed(let id, let ms)):
+            coordination.renewLease(of: id, ms: ms, context.now)
         case .intentsFound(let records): coordination.lockService.intents.restore(records, &context)
         case .requestTimeoutChanged(let ms): context.settings.requestTimeoutMs = ms
         case .received(let message, let node, let link, let header):
@@ -104,7 +105,7 @@ public struct DataPlane: Sendable {
             context.routing.noteRefusal(by: node)
             blocking.noteRoutingChange()
         case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
-        case .pausedForBackup(let isPaused):
+        case .instructed(.pausedForBackup(let isPaused)):
             coordination.logs.announceCommits(isPaused, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow, let isExhausted):
@@ -128,7 +129,7 @@ public struct DataPlane: Sendable {
         case .collectionLimitChanged(let sizeMax, let replySizeMax):
             context.settings.collectionSizeMax = sizeMax
             context.settings.replySizeMax = replySizeMax
-        case .feedChanged(let interest): follow(interest)
+        case .instructed(.feedChanged(let interest)): follow(interest)
         case .descriptionRequested(let key, let token, let timeoutMs):
             maintenance.describe(key, token: token, timeoutMs: timeoutMs, &store, &context)
         case .expiryFound(let key): maintenance.expire(key, &store, &context)

@@ -8,20 +8,9 @@ public import MartletRecords
 
 /// What happens to a shard: see `DataPlane`.
 public enum ShardEvent: Sendable {
-    /// How the recovery of a transaction has ended.
-    public enum Recovery: Sendable {
-        /// It is aborted, or the writes that this shard knows of are stored.
-        case resolved
-        /// Its intents stay, and their recovery is requested again.
-        case failed
-    }
-
     case requested(Request)
     indirect case waitRequested(WaitRequest)
-    /// The janitor is done with the transaction, whose locks can go.
-    indirect case transactionRecovered(TransactionID, Recovery)
-    /// The transaction is still running, and keeps its locks for this long from now.
-    indirect case leaseRenewed(TransactionID, ms: UInt32)
+    indirect case instructed(ShardInstruction)
     /// Requests arrive on links that the peer opened, responses on links that this node opened.
     case received(PeerMessage, from: NodeNumber, link: LinkID, PeerFrameHeader)
     /// From another shard of this node.
@@ -56,8 +45,6 @@ public enum ShardEvent: Sendable {
     case peerDraining(NodeNumber)
     /// Client writes wait while an authority asks whether the cluster is empty.
     case writesHeld(Bool)
-    /// Whether writes are paused for a backup, which waits until all replicas have applied them.
-    case pausedForBackup(Bool)
     /// This upper bound of actor epochs, in ms, is now durable.
     case epochCeilingRaised(UInt64)
     /// `isExhausted`: no batch after the open one is written until space returns.
@@ -72,8 +59,6 @@ public enum ShardEvent: Sendable {
     case clockJudged(ClockJudgement, isShared: Bool = true)
     case limitsChanged(driftMsMax: UInt64, valueSizeMax: Int)
     case collectionLimitChanged(sizeMax: Int, replySizeMax: Int)
-    /// What `keyChanged` is to report from now on.
-    case feedChanged(FeedInterest)
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most
     /// `timeoutMs` and a tick later.
     case descriptionRequested(ObjectKey, token: UInt64, timeoutMs: UInt64)

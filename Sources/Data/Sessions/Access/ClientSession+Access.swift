@@ -80,7 +80,7 @@ extension ClientSession {
         if let refusal = refusalByRules(of: input.parser) { return refusal }
         if let refusal = refusalWhileSubscribed(of: command) { return refusal }
         if mode != .normal,
-            !CommandTable.spec(command).flags.isDisjoint(with: [.write, .readonly])
+            CommandTable.spec(command).flags.accessesData
         {
             return .error("ERR Replica can't interact with the keyspace")
         }

@@ -1,5 +1,5 @@
 internal import MartletCommands
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
@@ -81,13 +81,13 @@ final class WriteBarrier {
     private func close(_ id: UInt64) {
         (cut, initial) = (id, desk.host.cutState)
         desk.pause.holdsForBackup = true
-        desk.host.apply(.pausedForBackup(true))
+        desk.host.instruct(.pausedForBackup(true))
         desk.loop.after(ms: Self.leaseMs) { [weak self] in if self?.cut == id { self?.open() } }
     }
 
     private func open() {
         (lastCut, cut, settledBatch, holdsCommits) = (cut, nil, nil, false)
-        desk.host.apply(.pausedForBackup(false))
+        desk.host.instruct(.pausedForBackup(false))
         for work in exchange(&held, with: []) { work() }
         desk.pause.holdsForBackup = false
     }

@@ -1,4 +1,4 @@
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletRESP
 

@@ -1,5 +1,5 @@
 internal import MartletCommands
-public import MartletEngine
+public import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
@@ -38,7 +38,7 @@ public final class ChangeFeed {
         guard all != interest else { return }
         sendBatch()
         interest = all
-        desk.host.apply(.feedChanged(all))
+        desk.host.instruct(.feedChanged(all))
     }
 
     /// Takes a change of this shard.

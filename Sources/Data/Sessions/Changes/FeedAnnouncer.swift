@@ -1,5 +1,5 @@
 internal import MartletCommands
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletRESP
 
 /// Announces to all loops and members which changes this node is interested in.

@@ -1,4 +1,4 @@
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletEssentials
 
 /// What the other members want to know about changes. May be used from any thread.

@@ -1,5 +1,5 @@
 internal import MartletCommands
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletRESP
 
 /// What nodes exchange for keyspace notifications and client tracking.

@@ -1,6 +1,6 @@
 internal import MartletAccessControl
 internal import MartletCommands
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletRESP

@@ -1,5 +1,5 @@
 internal import MartletCommands
-internal import MartletEngine
+internal import MartletEngineInterface
 
 /// The numbers that a client has asked for its connection, and those that its requests run under:
 /// see `ConsistencyRules`.

@@ -1,5 +1,5 @@
 public import MartletCommands
-public import MartletEngine
+public import MartletEngineInterface
 public import MartletEssentials
 public import MartletJobs
 public import MartletMembership
@@ -29,8 +29,8 @@ public protocol ClientHost: AnyObject {
     func submit(_ request: consuming Request)
     /// The same for a blocked client. Notices go to `ClientDesk.notify`.
     func submit(_ request: WaitRequest)
-    /// Gives an event to this loop's shard.
-    func apply(_ event: consuming ShardEvent)
+    /// Gives an instruction to this loop's shard.
+    func instruct(_ instruction: ShardInstruction)
     /// The prepared writes of a transaction that this loop's shard has stored.
     func intents(of id: TransactionID) -> [TransactionDecision.Write]
     func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach

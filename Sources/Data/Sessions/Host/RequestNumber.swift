@@ -1,4 +1,4 @@
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletPeerProtocol
 
 /// Names a command under way towards the data planes: the loop of its session, the session, and the

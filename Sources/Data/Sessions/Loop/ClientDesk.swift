@@ -1,6 +1,6 @@
 public import MartletAccessControl
 internal import MartletCommands
-public import MartletEngine
+public import MartletEngineInterface
 public import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement

@@ -1,5 +1,5 @@
 public import MartletCommands
-public import MartletEngine
+public import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 public import MartletPlacement

@@ -62,7 +62,7 @@ extension ScriptExecution {
             return .error("ERR Write commands are not allowed from read-only scripts.")
         }
         if desk.isFollowing, spec.flags.contains(.write) { return FollowingSpecs.readOnly }
-        if session.mode != .normal, !spec.flags.isDisjoint(with: [.write, .readonly]) {
+        if session.mode != .normal, spec.flags.accessesData {
             return .error("ERR Replica can't interact with the keyspace")
         }
         return nil

@@ -1,5 +1,5 @@
 internal import MartletCommands
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletMembership
 internal import MartletRESP
 internal import MartletRecords

@@ -1,4 +1,4 @@
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletEssentials
 
 /// Tells every shard that a transaction is still running. From feature level 4 on.
@@ -23,7 +23,7 @@ struct LeaseRenewal: Sendable {
 
     func apply(on node: any ClientServices) {
         for loop in 0..<node.shardCount {
-            node.onDesk(loop) { $0.host.apply(.leaseRenewed(id, ms: ms)) }
+            node.onDesk(loop) { $0.host.instruct(.leaseRenewed(id, ms: ms)) }
         }
     }
 }

@@ -1,5 +1,5 @@
 internal import MartletCommands
-internal import MartletEngine
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
@@ -176,7 +176,7 @@ final class TransactionJanitor {
         }
         recoveries.remove(at: index)
         if recovery.isOwn { forget(id) }
-        desk.host.apply(.transactionRecovered(id, hasFailed ? .failed : .resolved))
+        desk.host.instruct(.transactionRecovered(id, hasFailed ? .failed : .resolved))
     }
 
     /// A shard that has no room for all requests refuses the same ones each time, so those are sent

@@ -21,6 +21,8 @@ extension Shard: ClientHost {
         mail.send(.wait(request), to: target)
     }
 
+    func instruct(_ instruction: ShardInstruction) { apply(.instructed(instruction)) }
+
     func send(_ message: PeerMessage, to node: NodeNumber) -> Bool { peers.send(message, to: node) }
 
     func run(_ command: CommandID, _ arguments: [[UInt8]], for session: ClientSession) {

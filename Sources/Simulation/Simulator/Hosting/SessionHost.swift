@@ -175,6 +175,8 @@ final class SessionHost: ClientHost {
         cluster.post(.waitRequested(request), to: place.node, shard: target)
     }
 
+    func instruct(_ instruction: ShardInstruction) { apply(.instructed(instruction)) }
+
     func apply(_ event: consuming ShardEvent) {
         guard state.passNow != nil else {
             return cluster.post(event, to: place.node, shard: place.shard)

@@ -43,7 +43,7 @@ struct OneKeyCluster {
 
     func enableEvents(on node: Int) {
         let interest = FeedInterest(events: [.expired, .keyeventChannel], tracks: false)
-        cluster.post(.feedChanged(interest), to: node, shard: 0)
+        cluster.post(.instructed(.feedChanged(interest)), to: node, shard: 0)
     }
 
     /// Runs a command through the second replica.

@@ -9,7 +9,7 @@ import MartletRecords
 import MartletScripting
 import Testing
 
-@testable import MartletEngine
+@testable import MartletEngineInterface
 @testable import MartletSessions
 
 /// The sessions of one loop over memory streams, with the test in the role of the data plane.
@@ -37,7 +37,7 @@ final class SessionHarness: ClientHost {
     private var computations: [@Sendable () -> Void] = []
     var isStorageBehind = false
     var storedIntents: [TransactionDecision.Write] = []
-    private(set) var events: [ShardEvent] = []
+    private(set) var instructions: [ShardInstruction] = []
     private(set) lazy var desk = ClientDesk(
         index: 0, loop: loop, node: services, host: self,
         interpreter: ScriptEngine(), settings: SessionSettings(),
@@ -147,7 +147,7 @@ final class SessionHarness: ClientHost {
     }
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) { done(.ok) }
     func submit(_ request: WaitRequest) { waitRequests.append(request) }
-    func apply(_ event: consuming ShardEvent) { events.append(event) }
+    func instruct(_ instruction: ShardInstruction) { instructions.append(instruction) }
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) { done(.unreadable) }
     func serve(_ request: ReplySourceRequest, done: @escaping @Sendable (Reply) -> Void) {
         done(.null)

@@ -1,13 +1,13 @@
 /// Finds where a declaration ends by matching braces, without a parser.
 enum Declarations {
     /// The lines of the function, initialiser or property that is declared at `start`.
-    static func body(from start: Int, in file: SourceFile) -> ArraySlice<String> {
+    static func body(from start: Int, in file: SourceFile) -> Slice<Lines> {
         let count = length(from: start, in: file.codeLines) ?? 1
         return file.codeLines[start..<start + count]
     }
 
     /// Nil for a declaration without a body.
-    private static func length(from start: Int, in lines: [String]) -> Int? {
+    private static func length(from start: Int, in lines: Lines) -> Int? {
         var parentheses = 0
         var braces = 0
         for index in start..<lines.count {

@@ -7,7 +7,7 @@ struct LayerTable {
         "ScriptInterface",
         "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
         "Following",
-        "ControlPlane", "Engine", "Jobs", "Sessions",
+        "ControlPlane", "EngineInterface", "Jobs", "Sessions", "Engine",
     ]
     /// The wrappers of C libraries. Only the shell imports them.
     let edges = ["Platform", "Storage", "TLS"]

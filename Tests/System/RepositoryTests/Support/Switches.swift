@@ -10,7 +10,7 @@ enum Switches {
     }
 
     static func withDefault(in file: SourceFile) -> [Found] {
-        file.codeLines.indices.compactMap { index in
+        file.codeLines.indices(containing: ["default:"]).compactMap { index in
             guard let match = file.codeLines[index].firstMatch(of: /^( *)default:/) else {
                 return nil
             }

@@ -139,7 +139,8 @@ extension Forwarding {
         let (nowNs, deadlineNs) = (context.now.monotonicNs, queues[id].command.deadlineNs)
         let replicas = context.routing.replicas(of: request.key)
         var consistency = request.consistency.forPeer(
-            replicas, timeoutMs: context.remainingMs(until: deadlineNs))
+            primaries: replicas.otherPrimaries == replicas.primaries ? replicas.primaries : nil,
+            spansRegions: replicas.remote != nil, timeoutMs: context.remainingMs(until: deadlineNs))
         // Reads are numbered too: a duplicate would show what was written after it.
         lastSequence += 1
         consistency.sequence = lastSequence

@@ -1,4 +1,4 @@
-public import MartletPeerProtocol
+internal import MartletPeerProtocol
 
 /// Stands for work that waits for the store, which only hands it back.
 struct WaiterToken: Sendable, Equatable {
@@ -7,13 +7,6 @@ struct WaiterToken: Sendable, Equatable {
     let owner: Owner
     /// Chosen by the owner.
     let number: UInt64
-}
-
-/// The connection or transaction that a request came from. Order and fairness are per source.
-public enum RequestSource: Sendable, Hashable {
-    case client(UInt64)
-    case peer(LinkID)
-    case transaction(slot: UInt16)
 }
 
 /// Why the store does not take a write.

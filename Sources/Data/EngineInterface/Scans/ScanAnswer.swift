@@ -5,7 +5,7 @@ public enum ScanAnswer: Sendable, Equatable {
     case page(PageScan.Page)
     case failed(Reply)
 
-    public static let notHeld = failed(CoordinationError.topologyChanging)
+    public static let notHeld = failed(.topologyChanging)
     static let unreachable = failed(
         .error("NOQUORUM", .notDone, "no replica of these keys can be reached"))
     public static let unreadable = failed(
@@ -48,4 +48,9 @@ public enum ScanAnswer: Sendable, Equatable {
         }
         self = .page(page)
     }
+}
+
+extension Reply {
+    package static let topologyChanging = Reply.error(
+        "TRYAGAIN", .notDone, "the cluster's topology is changing")
 }

@@ -27,14 +27,14 @@ public struct PageScan: Sendable {
         public var keys: [[UInt8]] = []
         /// Keys that a read must decide about: only some of the responding replicas have listed
         /// them, or one has a write of them in its log.
-        var disputed: [[UInt8]] = []
+        package var disputed: [[UInt8]] = []
         /// Where the next page starts; nil if all positions have been read.
         public var next: ScanCursor?
         /// Some records in the range are corrupt.
         public var isDamaged = false
         /// What this node has read for the page. Not sent to peers.
-        var recordCount = 0
-        var byteCount = 0
+        package var recordCount = 0
+        package var byteCount = 0
 
         public init() {}
     }

@@ -10,7 +10,13 @@ public struct KeyChange: Sendable {
     public var client: UInt64?
     /// Whether it is only for the nodes with this one's home region. Every region finds it by
     /// itself.
-    public var isRegional = false
+    public var isRegional: Bool
+
+    package init(
+        key: ObjectKey, events: [KeyEvent], client: UInt64? = nil, isRegional: Bool = false
+    ) {
+        (self.key, self.events, self.client, self.isRegional) = (key, events, client, isRegional)
+    }
 }
 
 /// What the cluster wants to know about changes.
@@ -33,7 +39,9 @@ public struct FeedInterest: Sendable, Equatable {
         FeedInterest(events: events.union(other.events), tracks: tracks || other.tracks)
     }
 
-    var wantsExpiry: Bool { tracks || events.contains(.expired) }
+    package var wantsExpiry: Bool { tracks || events.contains(.expired) }
 
-    func wanted(_ all: [KeyEvent]) -> [KeyEvent] { all.filter { events.contains($0.eventClass) } }
+    package func wanted(_ all: [KeyEvent]) -> [KeyEvent] {
+        all.filter { events.contains($0.eventClass) }
+    }
 }

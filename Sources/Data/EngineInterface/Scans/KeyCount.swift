@@ -6,15 +6,22 @@ public struct KeyCount: Sendable, Equatable {
     /// The keys of one database, or of several.
     public struct Tally: Sendable, Equatable {
         /// Keys in the counted partitions, at the time of their count.
-        public internal(set) var counted = 0
+        public package(set) var counted: Int
         /// Expired keys among them, keys with a TTL, and the sum of those TTLs.
-        public internal(set) var expired = 0
-        public internal(set) var expiring = 0
-        public internal(set) var leftMs = 0
+        public package(set) var expired: Int
+        public package(set) var expiring: Int
+        public package(set) var leftMs: Int
         /// The change since each partition's count, or since startup if it has none.
-        public internal(set) var change = 0
+        public package(set) var change: Int
 
-        mutating func add(_ other: Tally) {
+        package init(
+            counted: Int = 0, expired: Int = 0, expiring: Int = 0, leftMs: Int = 0, change: Int = 0
+        ) {
+            (self.counted, self.expired, self.expiring) = (counted, expired, expiring)
+            (self.leftMs, self.change) = (leftMs, change)
+        }
+
+        package mutating func add(_ other: Tally) {
             counted += other.counted
             expired += other.expired
             leftMs = leftMs.addingReportingOverflow(other.leftMs).partialValue
@@ -31,11 +38,17 @@ public struct KeyCount: Sendable, Equatable {
     }
 
     /// By database, up to the last one in use. Never empty.
-    var tallies = [Tally()]
-    public internal(set) var partitionsCounted = 0
-    public internal(set) var partitionsHeld = 0
+    package var tallies: [Tally]
+    public package(set) var partitionsCounted: Int
+    public package(set) var partitionsHeld: Int
 
     public static let none = KeyCount()
+
+    package init(tallies: [Tally] = [Tally()], partitionsCounted: Int = 0, partitionsHeld: Int = 0)
+    {
+        self.tallies = tallies
+        (self.partitionsCounted, self.partitionsHeld) = (partitionsCounted, partitionsHeld)
+    }
 
     /// Of all databases.
     public var total: Tally { tallies.reduce(into: Tally()) { $0.add($1) } }
@@ -46,7 +59,7 @@ public struct KeyCount: Sendable, Equatable {
         partitionsHeld += other.partitionsHeld
     }
 
-    mutating func add(_ tally: Tally, at index: Int) {
+    package mutating func add(_ tally: Tally, at index: Int) {
         while tallies.count <= index { tallies.append(Tally()) }
         tallies[index].add(tally)
     }

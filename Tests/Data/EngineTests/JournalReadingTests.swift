@@ -6,6 +6,7 @@ import MartletRecords
 import Testing
 
 @testable import MartletEngine
+@testable import MartletEngineInterface
 @testable import MartletSessions
 
 /// From the records that a journal writes to the pages of `DCHANGES`.

@@ -1,5 +1,5 @@
 internal import MartletCommands
-internal import MartletPeerProtocol
+package import MartletPeerProtocol
 public import MartletPlacement
 
 /// How many replicas one request needs, and how long it waits for them.
@@ -45,7 +45,7 @@ public struct Consistency: Sendable, Equatable {
     /// The number of replicas that `r`, `w` and the others are resolved for.
     private var n: UInt8 = 1
     /// See `Request.countsAsUse`.
-    var leavesUseUnchanged = false
+    package var leavesUseUnchanged = false
     public var timeoutMs: UInt32
 
     public init(r: Int, w: Int, pr: Int = 0, pw: Int = 0, dw: Int = 0, timeoutMs: UInt32) {
@@ -54,7 +54,7 @@ public struct Consistency: Sendable, Equatable {
     }
 
     /// A peer's timeout has the same limit as a client's.
-    init(_ peer: PeerConsistency, n: Int) {
+    package init(_ peer: PeerConsistency, n: Int) {
         counts = (
             Count(code: peer.r), Count(code: peer.w), Count(code: peer.pr), Count(code: peer.pw),
             Count(code: peer.dw)
@@ -70,7 +70,7 @@ public struct Consistency: Sendable, Equatable {
     public var dw: Int { counts.dw.of(Int(n)) }
 
     /// Whether a write needs a majority in every region.
-    @inline(__always) var isEach: Bool { counts.w.code == Count.each }
+    @inline(__always) package var isEach: Bool { counts.w.code == Count.each }
 
     /// The quorums as requested, unresolved.
     package var quorums: Quorums {
@@ -92,7 +92,7 @@ public struct Consistency: Sendable, Equatable {
     }
 
     /// Whether one read can serve requests under both.
-    func readsLike(_ other: Consistency) -> Bool {
+    package func readsLike(_ other: Consistency) -> Bool {
         counts.r == other.counts.r && counts.pr == other.counts.pr
     }
 
@@ -108,7 +108,7 @@ public struct Consistency: Sendable, Equatable {
     }
 
     /// The same for a command whose round only takes locks.
-    var withoutReadQuorum: Consistency {
+    package var withoutReadQuorum: Consistency {
         var result = self
         (result.counts.r, result.counts.pr) = (Count(1), Count(0))
         return result
@@ -159,7 +159,7 @@ public struct Consistency: Sendable, Equatable {
     }
 
     /// The same with `w=EACH`. A `w` above the majority of a region's `n` replicas becomes `pw`.
-    func inEachRegion(of n: Int) -> Consistency {
+    package func inEachRegion(of n: Int) -> Consistency {
         var result = self
         result.counts.w = Count(code: Count.each)
         if counts.w.quorum == .all || counts.w.of(n) > max(n / 2 + 1, counts.pw.of(n)) {
@@ -170,11 +170,13 @@ public struct Consistency: Sendable, Equatable {
 
     /// The form that is sent with a forwarded request. Symbolic counts are sent only if the replica
     /// sets may differ in size, since older builds take them for `ALL`.
-    func forPeer(_ replicas: ReplicaSet, timeoutMs: UInt32) -> PeerConsistency {
-        let isSettled = replicas.otherPrimaries == replicas.primaries
+    ///
+    /// - Parameter primaries: their number; nil while the old and the new set differ in size.
+    package func forPeer(primaries: Int?, spansRegions: Bool, timeoutMs: UInt32) -> PeerConsistency
+    {
         func code(_ count: Count) -> UInt8 {
-            guard replicas.remote == nil else { return count.code }
-            if isSettled { return UInt8(clamping: count.of(replicas.primaries)) }
+            guard !spansRegions else { return count.code }
+            if let primaries { return UInt8(clamping: count.of(primaries)) }
             return count.code == Count.each ? Quorum.quorum.code : count.code
         }
         return PeerConsistency(

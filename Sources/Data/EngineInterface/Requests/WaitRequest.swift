@@ -34,4 +34,8 @@ public struct WaitNotice: Sendable {
     public let kind: Kind
     public let waiter: UInt64
     public let key: ObjectKey
+
+    package init(kind: Kind, waiter: UInt64, key: ObjectKey) {
+        (self.kind, self.waiter, self.key) = (kind, waiter, key)
+    }
 }

@@ -51,7 +51,7 @@ public struct JournalEntry: Hashable, Sendable {
 /// Consecutive entries from one write batch. Sharing a record saves a put per change.
 public struct JournalRecord: Equatable, Sendable {
     /// A reader fetches whole records, so they end at this many entries, or after so many bytes.
-    static let (entriesMax, bytesMax) = (128, 16 << 10)
+    package static let (entriesMax, bytesMax) = (128, 16 << 10)
 
     public let previous: JournalPosition
     public let run: UInt64
@@ -148,19 +148,19 @@ public enum JournalKey {
     public static let statesStart = prefix + [0]
     public static let statesEnd = prefix + [1]
 
-    static func state(_ journal: Int, part: UInt8) -> [UInt8] {
+    package static func state(_ journal: Int, part: UInt8) -> [UInt8] {
         var key = statesStart
         key.appendBigEndian(UInt16(journal))
         return key + [part]
     }
 
     /// Nil unless the key names a part of a state.
-    static func journal(ofState key: [UInt8]) -> Int? {
+    package static func journal(ofState key: [UInt8]) -> Int? {
         guard key.count == statesStart.count + 3 else { return nil }
         return Int(key[key.count - 3]) << 8 | Int(key[key.count - 2])
     }
 
-    static func record(_ journal: Int, last sequence: UInt64) -> [UInt8] {
+    package static func record(_ journal: Int, last sequence: UInt64) -> [UInt8] {
         var key = statesEnd
         key.appendBigEndian(UInt16(journal))
         key.appendBigEndian(sequence)

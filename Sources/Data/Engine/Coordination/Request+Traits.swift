@@ -1,0 +1,69 @@
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRecords
+
+extension Request {
+    @inline(__always) var isTransactionStep: Bool { locking == .claims || locking == .exempt }
+
+    /// Whether it resets the key's idle time and protects it from eviction. As in Redis, `TOUCH`
+    /// does so even after `CLIENT NO-TOUCH`.
+    @inline(__always) var countsAsUse: Bool {
+        operation.countsAsAccess && (!consistency.leavesUseUnchanged || operation.name == "touch")
+    }
+
+    /// Rejecting it would waste the transaction's work, and keep its keys locked.
+    var endsTransaction: Bool {
+        operation.isDecision || operation.transactionStep != nil && claim == nil
+    }
+
+    /// Every replica unpacks a large `RESTORE` in one step, which gets a second for each MiB.
+    @inline(__always)
+    mutating func allowForPayload() {
+        guard operation.payloadSize >= 1 << 20, mayBeForwarded,
+            operation.name.utf8.starts(with: "restore".utf8)
+        else { return }
+        consistency.timeoutMs = max(
+            consistency.timeoutMs,
+            UInt32(min(1000 + operation.payloadSize >> 10, ConsistencyOverride.timeoutMsMax)))
+    }
+
+    /// Replaces an operation that was parsed from its forwarded form by the original.
+    mutating func unwrap(_ now: Now) {
+        mayStream = StreamedRead.isWrapped(operation)
+        if case .step(let step) = operation.engineOperation { operation = .step(step) }
+        if case .optimisticRead(let inner, let start) = operation.engineOperation {
+            (operation, stableSinceNs) = (inner, start.monotonicNs(now))
+        }
+    }
+
+    /// What the first step of a transaction asks for.
+    var claim: TransactionClaim? {
+        guard let step = operation.transactionStep,
+            case .begin(let leaseMs, let mayWrite, let mayWait) = step.kind
+        else { return nil }
+        return TransactionClaim(id: step.id, leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait)
+    }
+
+    /// Whether it decides a transaction, or stores one of its writes.
+    var isRecoveryStep: Bool {
+        if case .commit = operation.transactionStep?.kind { return true }
+        return operation.alwaysLocks
+    }
+
+    /// Whether the node that has forwarded it may try another replica.
+    var canRunElsewhere: Bool {
+        guard case .peer = origin else { return false }
+        return operation.transactionStep == nil || claim != nil
+    }
+
+    /// Only a client's own node forwards its commands, so that none travels in circles.
+    var mayBeForwarded: Bool {
+        switch origin {
+        case .client: true
+        case .peer, .transaction, .probe, .eviction: false
+        }
+    }
+}
