@@ -29,14 +29,11 @@ done
 
 # Programs that the tests start without importing them.
 case $target in
-    ClusterTests | ServerTests) programs='martlet martletctl martlet-bench martlet-dump' ;;
-    *) programs= ;;
+    ClusterTests | ServerTests) programs=(martlet martletctl martlet-bench martlet-dump) ;;
+    *) programs=() ;;
 esac
 
-tools/setup
 unset MARTLET_FUZZ_SEED MARTLET_FUZZ_INPUTS MARTLET_DIFFERENTIAL_ROUNDS
 unset MARTLET_PASSWORD MARTLET_PASSWORD_FILE MARTLET_ZONE
-scratch=.build/quick
-MARTLET_ONLY_TARGETS="$target $programs" swift build --scratch-path "$scratch" --build-tests \
-    -debug-info-format none --disable-index-store --disable-xctest
-exec "$PWD/$scratch/debug/martletPackageTests.xctest" --testing-library swift-testing "${options[@]}"
+built=$(tools/build --profile debug "$target" "${programs[@]}")
+PYTHONPATH=tools/lib exec python3 -B -m testing.run "$built" --parallel "${options[@]}"
