@@ -6,7 +6,9 @@ import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 
-from releases.nodes import Connection, Node, expect, wait_for
+from harness.checks import expect
+from harness.nodes import Node
+from harness.waiting import wait_for
 
 PREFIXES = ["ordered:", "linearizable:"]
 ACCOUNTS = 20
@@ -26,6 +28,8 @@ class Bank:
     def __init__(self, node: Node) -> None:
         # The last value of each teller's counter of transfers.
         self.acknowledged: dict[str, int] = {}
+        # Between two transfers of a teller, in seconds.
+        self.pause = 0.0
         for prefix in PREFIXES:
             node.martletctl("keyspace", "set", prefix, f"mode={prefix[:-1]}")
         keys = [key for prefix in PREFIXES for key in accounts(prefix)]
@@ -39,8 +43,8 @@ class Bank:
         def work(node: Node, prefix: str) -> None:
             counter = prefix + node.name
             draw = random.Random(counter)
-            with contextlib.closing(Connection(node.port)) as connection:
-                while not stop.is_set():
+            with node.connect() as connection:
+                while not stop.wait(self.pause):
                     pair, amount = draw.sample(accounts(prefix), 2), draw.randint(1, 99)
                     count = connection.call("EVAL", TRANSFER, 3, *pair, counter, amount)
                     self.acknowledged[counter] = count
@@ -58,8 +62,8 @@ class Bank:
 
 def check(node: Node, acknowledged: dict[str, int]) -> None:
     def read(keys: list[str]) -> list[int]:
-        wait_for("the accounts' leaders", lambda: node.call("MGET", *keys))
-        return [int(value) for value in node.call("MGET", *keys)]
+        values = wait_for("the accounts' leaders", lambda: node.call("MGET", *keys))
+        return [int(value) for value in values]
 
     for prefix in PREFIXES:
         expect(f"the total of {prefix}", sum(read(accounts(prefix))), ACCOUNTS * BALANCE)

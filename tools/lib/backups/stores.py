@@ -9,7 +9,6 @@ import http.server
 import itertools
 import json
 import re
-import subprocess
 import sys
 import threading
 from collections import Counter
@@ -17,8 +16,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from urllib.parse import parse_qsl, quote, urlencode
 
-from ports import reserve_port
-from releases.nodes import HOST
+from harness.ports import HOST, reserve_port
+from harness.programs import Process
 
 KEY = "AKIAMARTLETTEST"
 SECRET = "never/in+any/output"
@@ -50,13 +49,8 @@ def server(folder: Path, seaweed: str | None) -> Iterator[int]:
     line = [sys.executable, "-m", "moto.server", "-H", HOST, "-p", str(port)]
     if seaweed:
         line = seaweed_command(seaweed, folder, port)
-    with (folder / "log").open("wb") as log:
-        process = subprocess.Popen(line, stdout=log, stderr=log, cwd=folder)
-    try:
+    with Process(line, folder / "log"):
         yield port
-    finally:
-        process.kill()
-        process.wait()
 
 
 class Proxy(http.server.ThreadingHTTPServer):

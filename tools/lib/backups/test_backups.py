@@ -1,7 +1,6 @@
 """Backups of real nodes to an S3 server. tools/check-backups runs these tests."""
 
 import contextlib
-import itertools
 import json
 import os
 import random
@@ -16,15 +15,10 @@ from pathlib import Path
 
 import boto3
 from botocore.exceptions import BotoCoreError, ClientError
-from releases.nodes import (
-    HOST,
-    Connection,
-    Node,
-    Nodes,
-    form_cluster,
-    wait_for,
-    wait_until_healthy,
-)
+from harness import suites
+from harness.nodes import SMALL, Node, Nodes, form_cluster, wait_until_healthy, wait_until_settled
+from harness.ports import HOST
+from harness.waiting import wait_for
 
 from . import bank, stores
 
@@ -49,7 +43,7 @@ def fill_list(node: Node, key: str, megabytes: int) -> None:
         node.call("RPUSH", key, *(draw.randbytes(10_000) for _ in range(100)))
 
 
-class Backups(unittest.TestCase):
+class Case(unittest.TestCase):
     @classmethod
     def setUpClass(cls):
         folder = Path(cls.enterClassContext(tempfile.TemporaryDirectory()))
@@ -68,12 +62,11 @@ class Backups(unittest.TestCase):
     def setUp(self):
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
         self.proxy = self.enterContext(contextlib.closing(stores.Proxy(self.port)))
-        self.nodes = self.enterContext(Nodes(self.folder))
-        self.names = (f"node{number}" for number in itertools.count(1))
         self.url = f"s3://{BUCKET}/{self.folder.name}"
-        self.settings = {
+        settings = SMALL | {
             "s3-endpoint": f"http://{HOST}:{self.proxy.server_port}",
             "s3-credentials-file": self.folder / "credentials"}
+        self.nodes = self.enterContext(Nodes(self.folder, BINARIES, settings))
         self.use_key(stores.KEY, stores.SECRET)
 
     def tearDown(self):
@@ -89,32 +82,27 @@ class Backups(unittest.TestCase):
         file.write_text(f"[default]\naws_access_key_id = {key}\naws_secret_access_key = {secret}\n")
         file.chmod(0o600)
 
-    def node(self):
-        return self.nodes.add(next(self.names))
-
-    def cluster(self, count, settings=None):
-        nodes = [self.node() for _ in range(count)]
-        form_cluster(nodes, BINARIES, self.settings | (settings or {}))
-        wait_for("moves to end", lambda: not nodes[0].get("/v1/transfers")["moving"])
+    def cluster(self, count, **settings):
+        nodes = self.nodes.cluster(count, **settings)
+        wait_until_settled(nodes)
         return nodes
 
     def restored(self, suffix=""):
-        return self.cluster(1, {"restore": self.url + suffix})[0]
+        return self.cluster(1, restore=self.url + suffix)[0]
 
     def restore_members(self, nodes):
         for node in nodes:
             node.kill()
             shutil.rmtree(node.data)
         for number, node in enumerate(nodes, 1):
-            node.launch(BINARIES, self.settings | {"restore": f"{self.url}/node-{number}"})
+            node.launch(restore=f"{self.url}/node-{number}")
         wait_until_healthy(nodes)
 
-    def expect_refusal(self, reason, settings=None, node=None):
-        node = node or self.node()
-        node.launch(BINARIES, self.settings | {"restore": self.url} | (settings or {}))
-        self.assertNotEqual(node.wait_for_exit(), 0)
-        self.assertIn(reason, node.log)
-        self.assertNotIn("restore finished", node.log)
+    def expect_refusal(self, reason, node=None, **settings):
+        node = node or self.nodes.add()
+        output = node.launch(**{"restore": self.url, **settings}).expect_failure()
+        self.assertIn(reason, output)
+        self.assertNotIn("restore finished", output)
 
     def expect_failure(self, reason, node, *words):
         output = node.martletctl(*words, status=1)
@@ -124,6 +112,15 @@ class Backups(unittest.TestCase):
     def expect_values(self, node, values):
         self.assertEqual([key for key in values if node.call("GET", key) != values[key]], [])
 
+    def hurry_until_the_cut(self, accounts):
+        """Transfers are back to back until the next upload begins, and then leave it the CPU."""
+
+        def slow_down(_, method, path):
+            if method == "PUT" and "/chunks/" in path:
+                accounts.pause = 0.2
+
+        accounts.pause, self.proxy.fault = 0, slow_down
+
     def chunks(self):
         """Of the first member, the largest first."""
         found = self.s3.list_objects_v2(Bucket=BUCKET, Prefix=f"{self.folder.name}/node-1/chunks/")
@@ -132,11 +129,14 @@ class Backups(unittest.TestCase):
     def sets(self, node):
         return json.loads(node.martletctl("--json", "backup", "--list", self.url))["sets"]
 
+
+class Members(Case):
     def test_totals_hold_in_new_clusters_and_in_restored_members(self):
         nodes = self.cluster(5)
         accounts, promised = bank.Bank(nodes[0]), []
         with accounts.transferring(nodes if WEED else nodes[:2]):
             for number in range(20 if WEED else 2):
+                self.hurry_until_the_cut(accounts)
                 promised.append(dict(accounts.acknowledged))
                 nodes[number % 5].martletctl("backup", self.url, "--name", f"b{number}")
         for number, acknowledged in enumerate(promised):
@@ -146,12 +146,49 @@ class Backups(unittest.TestCase):
         self.restore_members(nodes)
         bank.check(nodes[3], promised[-1])
 
+    def test_members_of_a_paused_plan_serve(self):
+        nodes = self.cluster(3, rebalance="manual")
+        values = fill(nodes[0], 64)
+        nodes.append(self.nodes.start(join=nodes[0].peer_address))
+        # No move ends while a replica is away.
+        nodes[2].stop()
+        nodes[0].martletctl("commit")
+        wait_for("moves", lambda: "cannot be reached" in nodes[0].martletctl("transfers"))
+        nodes[0].martletctl("pause")
+        nodes[2].start()
+        wait_until_healthy(nodes)
+        nodes[0].martletctl("backup", self.url)
+        self.expect_values(self.restored(), values)
+        self.restore_members(nodes)
+        self.expect_values(nodes[3], values)
+        self.assertIn("paused", nodes[0].martletctl("plan"))
+
+    @soak_only
+    def test_restored_members_go_on_without_one_that_was_down(self) -> None:
+        nodes = self.cluster(3)
+        bank.Bank(nodes[0])
+        nodes.pop().kill()
+        nodes[0].martletctl("backup", self.url)
+        for node in nodes:
+            node.kill()
+            shutil.rmtree(node.data)
+        for number, node in enumerate(nodes, 1):
+            node.launch(restore=f"{self.url}/node-{number}")
+        for node in nodes:
+            wait_for("the loss to be noticed", lambda node=node: "declared dead" in node.log)
+        nodes[0].martletctl("recover", 3)
+        nodes[0].martletctl("forget", 3)
+        bank.check(nodes[1], {})
+
+
+class AbsentMembers(Case):
     def test_a_minority_may_be_down(self):
         nodes = self.cluster(3)
         accounts = bank.Bank(nodes[0])
         nodes[2].stop()
         bank.check(nodes[0], {})
         with accounts.transferring(nodes[:2]):
+            self.hurry_until_the_cut(accounts)
             promised = dict(accounts.acknowledged)
             self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
         self.assertNotIn("has prepared a transaction", nodes[0].log)
@@ -163,36 +200,50 @@ class Backups(unittest.TestCase):
         library, flag = self.folder / "hung_disk.so", self.folder / "hung"
         source = Path(__file__).with_name("hung_disk.c")
         subprocess.run(["clang", "-shared", "-fPIC", "-o", library, source], check=True)
-        nodes = [self.node() for _ in range(3)]
+        nodes = [self.nodes.add() for _ in range(3)]
         nodes[2].variables = {"LD_PRELOAD": str(library), "HUNG_WHILE": str(flag)}
-        form_cluster(nodes, BINARIES, self.settings)
-        wait_for("moves to end", lambda: not nodes[0].get("/v1/transfers")["moving"])
+        form_cluster(nodes)
+        wait_until_settled(nodes)
         flag.touch()
         nodes[0].call("SET", "key", "value")
         self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
-        self.assertIn("the disk is stalled", nodes[2].request("GET", "/ready")[2])
+        self.assertIn("the disk is stalled", nodes[2].request("GET", "/ready").body)
         flag.unlink()
         nodes[2].wait_until_ready()
         self.assertEqual(self.restored().call("GET", "key"), b"value")
 
-    def test_members_of_a_paused_plan_serve(self):
-        nodes = self.cluster(3, {"rebalance": "manual"})
-        values = fill(nodes[0], 64)
-        nodes.append(self.node())
-        nodes[3].start(BINARIES, self.settings | {"join": nodes[0].peer_address})
-        # No move ends while a replica is away.
-        nodes[2].stop()
-        nodes[0].martletctl("commit")
-        wait_for("moves", lambda: "cannot be reached" in nodes[0].martletctl("transfers"))
-        nodes[0].martletctl("pause")
-        nodes[2].start(BINARIES, self.settings)
-        wait_until_healthy(nodes)
-        nodes[0].martletctl("backup", self.url)
-        self.expect_values(self.restored(), values)
-        self.restore_members(nodes)
-        self.expect_values(nodes[3], values)
-        self.assertIn("paused", nodes[0].martletctl("plan"))
+    def test_a_backup_that_exists_is_not_reported_as_missing(self):
+        nodes = self.cluster(2)
+        self.proxy.fault = lambda _, method, path: (
+            "403" if method == "PUT" and "/node-2/complete/" in path else None)
+        self.expect_failure("was made, but", nodes[0], "backup", self.url)
+        nodes[0].martletctl("backup", "--check", self.url)
 
+    def test_the_schedule_prunes_and_outlives_a_member(self):
+        self.url = str(self.folder / "backups")
+        nodes = self.cluster(3)
+        for node in nodes:
+            node.call("CONFIG", "SET", "backup-destination", self.url, "backup-period", 1,
+                      "backup-keep", 2)
+
+        def numbers():
+            return [int(path.name) for path in Path(self.url).glob("node-2/complete/[0-9]*")
+                    if path.name.isdigit()]
+
+        wait_for("the first backup to be pruned", lambda: min(numbers(), default=0) > 1)
+        nodes[0].stop()
+        nodes[1].call("SET", "k", "late")
+        last = max(numbers())
+        wait_for("backups without node 1", lambda: max(numbers()) > last + 1)
+        metrics = nodes[1].fetch("GET", "/metrics")
+        age = re.search(r"\nmartlet_backup_age_seconds (\d+)", metrics)
+        self.assertLess(int(age[1]), 60)
+        for node in nodes:
+            node.kill()
+        self.expect_values(self.restored(), {"k": b"late"})
+
+
+class Failures(Case):
     def test_a_backup_resumes_and_survives_a_bad_network(self):
         [node] = self.cluster(1)
         values = fill(node, 200)
@@ -214,115 +265,34 @@ class Backups(unittest.TestCase):
         self.expect_failure("bucket does not exist", node, "backup", "s3://missing/prefix")
         node.martletctl("backup", self.url)
         node.kill()
-        failed = self.node()
-        self.expect_refusal("bucket does not exist", {"restore": "s3://missing/prefix"}, failed)
-        self.expect_refusal("has failed", {"restore": ""}, failed)
-        self.expect_refusal("MiB are free", {"disk-floor": shutil.disk_usage(self.folder).total})
+        failed = self.nodes.add()
+        self.expect_refusal("bucket does not exist", failed, restore="s3://missing/prefix")
+        self.expect_refusal("has failed", failed, restore="")
+        self.expect_refusal("MiB are free", disk_floor=shutil.disk_usage(self.folder).total)
 
-        chunk, other = self.chunks()[0], self.node()
+        chunk, other = self.chunks()[0], self.nodes.add()
         self.proxy.fault = lambda _, __, path: "503" if chunk in path else None
-        other.launch(BINARIES, self.settings | {"restore": self.url})
+        other.launch(restore=self.url)
         wait_for("the restore to stall", lambda: self.proxy.faults["503"])
-        other.terminate()
-        self.assertNotEqual(other.wait_for_exit(), 0)
-        self.assertIn("interrupted", other.log)
-        self.expect_refusal("interrupted", {"restore": ""}, other)
+        other.process.terminate()
+        self.assertIn("interrupted", other.process.expect_failure())
+        self.expect_refusal("interrupted", other, restore="")
         self.proxy.fault = lambda *_: None
-        other.start(BINARIES, self.settings | {"restore": self.url})
+        other.start(restore=self.url)
         self.expect_values(other, values)
 
         size = self.s3.head_object(Bucket=BUCKET, Key=chunk)["ContentLength"]
         self.s3.put_object(Bucket=BUCKET, Key=chunk, Body=bytes(size))
-        node.start(BINARIES, self.settings)
+        node.start()
         for reason in ["is corrupt", "is missing"]:
             text = f"{Path(chunk).name} {reason}"
             self.expect_failure(text, node, "backup", "--check", self.url)
             self.expect_failure(text, node, "restore", self.url, "--all")
             for url in [self.url, self.url + "/node-1"]:
-                self.expect_refusal(text, {"restore": url})
+                self.expect_refusal(text, restore=url)
             self.s3.delete_object(Bucket=BUCKET, Key=chunk)
         node.martletctl("backup", self.url)
         node.martletctl("backup", "--check", self.url)
-
-    def test_pruning_spares_the_last_intact_backup(self):
-        [node] = self.cluster(1)
-        node.martletctl("backup", self.url, "--name", "good")
-        values = fill(node, 20)
-        node.martletctl("backup", self.url, "--name", "bad")
-        chunk = self.chunks()[0]
-        size = self.s3.head_object(Bucket=BUCKET, Key=chunk)["ContentLength"]
-        self.s3.put_object(Bucket=BUCKET, Key=chunk, Body=bytes(size))
-        self.expect_failure("is corrupt", node, "backup", "--check", self.url)
-        self.expect_failure("backup is 'good'", node, "restore", self.url, "--all")
-        node.martletctl("backup", "--prune", self.url, "--keep", 1)
-        self.assertEqual([each["name"] for each in self.sets(node)], ["good", "bad"])
-        node.martletctl("backup", self.url, "--keep", 1)
-        self.expect_values(self.restored(), values)
-
-    def test_a_backup_that_exists_is_not_reported_as_missing(self):
-        nodes = self.cluster(2)
-        self.proxy.fault = lambda _, method, path: (
-            "403" if method == "PUT" and "/node-2/complete/" in path else None)
-        self.expect_failure("was made, but", nodes[0], "backup", self.url)
-        nodes[0].martletctl("backup", "--check", self.url)
-
-    def test_keys_return_to_a_running_cluster(self):
-        [node] = self.cluster(1, {"flush": "yes"})
-        elements = [b"%01000d" % number for number in range(6000)]
-        for start in range(0, len(elements), 1000):
-            node.call("RPUSH", "user:list", *elements[start:start + 1000])
-        node.call("EXPIRE", "user:list", 5000)
-        node.call("MSET", "user:name", "old", "other", "old", "moved", "old")
-        node.call("MOVE", "moved", 3)
-        node.martletctl("backup", self.url)
-        then = self.sets(node)[0]["time"]
-        node.call("FLUSHALL")
-        node.call("SET", "user:name", "new")
-        wait_for("the next second", lambda: time.time() > then + 1.1)
-        node.martletctl("backup", self.url)
-        source = self.url + time.strftime("@%Y-%m-%dT%H:%M:%S", time.gmtime(then))
-
-        self.assertIn("Skipped 1", node.martletctl("restore", source, "--prefix", "user:"))
-        self.assertTrue(node.call("LRANGE", "user:list", 0, -1) == elements)
-        self.assertGreater(node.call("TTL", "user:list"), 4000)
-        self.expect_values(node, {"user:name": b"new", "other": None})
-        node.martletctl("restore", source, "--prefix", "user:", "--replace")
-        self.assertEqual(node.call("LLEN", "user:list"), len(elements))
-        node.martletctl("restore", source, "--database", 3)
-        self.expect_values(node, {"user:name": b"old", "other": None})
-        with contextlib.closing(Connection(node.port)) as connection:
-            connection.call("SELECT", 3)
-            self.assertEqual(connection.call("KEYS", "*"), [b"moved"])
-
-        [first] = self.cluster(1, {"restore": source, "restore-keys": "no"})
-        self.assertEqual(first.call("KEYS", "*"), [])
-        second = self.node()
-        second.start(BINARIES, self.settings | {"join": first.peer_address})
-        self.assertIn("Restored 4 keys", second.martletctl("restore", source, "--all"))
-        self.assertTrue(first.call("LRANGE", "user:list", 0, -1) == elements)
-
-    def test_the_schedule_prunes_and_outlives_a_member(self):
-        self.url = str(self.folder / "backups")
-        nodes = self.cluster(3)
-        for node in nodes:
-            node.call("CONFIG", "SET", "backup-destination", self.url, "backup-period", 1,
-                      "backup-keep", 2)
-
-        def numbers():
-            return [int(path.name) for path in Path(self.url).glob("node-2/complete/[0-9]*")
-                    if path.name.isdigit()]
-
-        wait_for("the first backup to be pruned", lambda: min(numbers(), default=0) > 1)
-        nodes[0].stop()
-        nodes[1].call("SET", "k", "late")
-        last = max(numbers())
-        wait_for("backups without node 1", lambda: max(numbers()) > last + 1)
-        metrics = nodes[1].request("GET", "/metrics")[2]
-        age = re.search(r"\nmartlet_backup_age_seconds (\d+)", metrics)
-        self.assertLess(int(age[1]), 60)
-        for node in nodes:
-            node.kill()
-        self.expect_values(self.restored(), {"k": b"late"})
 
     def test_a_failed_restore_leaves_the_live_keys(self) -> None:
         [node] = self.cluster(1)
@@ -360,6 +330,50 @@ class Backups(unittest.TestCase):
         node.martletctl("restore", self.url, "--all", "--replace")
         self.assertEqual((node.call("LLEN", "list"), node.call("TTL", "list")), (length - 1, -1))
 
+    def test_a_wrong_key_is_refused(self):
+        [node] = self.cluster(1)
+        node.martletctl("backup", self.url)
+        for key in [(stores.KEY, stores.SECRET + "x"), (stores.KEY + "X", stores.SECRET)]:
+            self.use_key(*key)
+            self.expect_failure("s3-credentials-file", node, "backup", self.url)
+            self.expect_refusal("s3-credentials-file")
+
+
+class LiveRestores(Case):
+    def test_keys_return_to_a_running_cluster(self):
+        [node] = self.cluster(1, flush="yes")
+        elements = [b"%01000d" % number for number in range(6000)]
+        for start in range(0, len(elements), 1000):
+            node.call("RPUSH", "user:list", *elements[start:start + 1000])
+        node.call("EXPIRE", "user:list", 5000)
+        node.call("MSET", "user:name", "old", "other", "old", "moved", "old")
+        node.call("MOVE", "moved", 3)
+        node.martletctl("backup", self.url)
+        then = self.sets(node)[0]["time"]
+        node.call("FLUSHALL")
+        node.call("SET", "user:name", "new")
+        wait_for("the next second", lambda: time.time() > then + 1.1)
+        node.martletctl("backup", self.url)
+        source = self.url + time.strftime("@%Y-%m-%dT%H:%M:%S", time.gmtime(then))
+
+        self.assertIn("Skipped 1", node.martletctl("restore", source, "--prefix", "user:"))
+        self.assertTrue(node.call("LRANGE", "user:list", 0, -1) == elements)
+        self.assertGreater(node.call("TTL", "user:list"), 4000)
+        self.expect_values(node, {"user:name": b"new", "other": None})
+        node.martletctl("restore", source, "--prefix", "user:", "--replace")
+        self.assertEqual(node.call("LLEN", "user:list"), len(elements))
+        node.martletctl("restore", source, "--database", 3)
+        self.expect_values(node, {"user:name": b"old", "other": None})
+        with node.connect() as connection:
+            connection.call("SELECT", 3)
+            self.assertEqual(connection.call("KEYS", "*"), [b"moved"])
+
+        [first] = self.cluster(1, restore=source, restore_keys="no")
+        self.assertEqual(first.call("KEYS", "*"), [])
+        second = self.nodes.start(join=first.peer_address)
+        self.assertIn("Restored 4 keys", second.martletctl("restore", source, "--all"))
+        self.assertTrue(first.call("LRANGE", "user:list", 0, -1) == elements)
+
     def test_rejected_keys_are_left_out_and_listed(self) -> None:
         [node] = self.cluster(1)
         values = fill(node, 20)
@@ -382,7 +396,7 @@ class Backups(unittest.TestCase):
         old_id = old.get("/v1/status")["cluster"]["id"]
         old.kill()
         schedule = {"backup-destination": self.url, "backup-period": 1, "backup-keep": 1}
-        [new] = self.cluster(1, schedule | {"restore": self.url, "restore-keys": "no"})
+        [new] = self.cluster(1, restore=self.url, restore_keys="no", **schedule)
         wait_for("the schedule", lambda: "a scheduled backup is" in new.log)
         output = new.martletctl("restore", self.url, "--all")
         self.expect_values(new, values)
@@ -397,7 +411,7 @@ class Backups(unittest.TestCase):
         self.expect_refusal("backups of 2 clusters")
         new.martletctl("restore", self.url, "--all", "--cluster", old_id[:8])
         self.expect_values(new, values)
-        [third] = self.cluster(1, {"restore": self.url, "restore-cluster": old_id})
+        [third] = self.cluster(1, restore=self.url, restore_cluster=old_id)
         self.expect_values(third, values)
 
     def test_listing_and_restoring_run_beside_a_scheduled_backup(self) -> None:
@@ -431,6 +445,58 @@ class Backups(unittest.TestCase):
             self.assertEqual(self.sets(node)[0]["name"], "first")
             held.clear()
             self.assertIn("Restored 1 key", restore.result())
+
+    @soak_only
+    def test_a_partly_restored_key_is_reported(self) -> None:
+        node, other, _ = self.cluster(3)
+        for _ in range(50):
+            node.call("RPUSH", "list", *[bytes(1000)] * 1000)
+        node.martletctl("backup", self.url)
+        node.call("DEL", "list")
+        with ThreadPoolExecutor(1) as pool:
+            first = pool.submit(node.martletctl, "restore", self.url, "--all", status=1)
+            wait_for("the first part", lambda: node.call("LLEN", "list"))
+            node.stop()
+            self.assertIn("the restore has failed", first.result())
+        length = other.call("RPUSH", "list", "own")
+        self.assertIn("'list'", other.martletctl("restore", self.url, "--all", status=1))
+        self.assertEqual(other.call("LLEN", "list"), length)
+        other.martletctl("restore", self.url, "--all", "--replace")
+        self.assertEqual(other.call("LLEN", "list"), 50_000)
+
+    @soak_only
+    def test_a_very_large_key_is_replaced_whole_or_not_at_all(self) -> None:
+        [node] = self.cluster(1)
+        fill_list(node, "list", 80)
+        node.martletctl("backup", self.url)
+        node.call("LTRIM", "list", 0, 0)
+        node.martletctl("keyspace", "set", "list", "size-max=40mb")
+        self.expect_failure("do not fit", node, "restore", self.url, "--all", "--replace")
+        self.assertEqual(node.call("LLEN", "list"), 1)
+        node.martletctl("keyspace", "set", "list", "size-max=none")
+        order = {"directory": self.url, "step": "restore", "replace": True}
+        node.post("/v1/backup", order)
+        wait_for("the first part", lambda: node.call("LLEN", "list") > 1)
+        node.martletctl("backup", "--stop")
+        wait_for("the restore to end", lambda: node.get("/v1/backup")["state"] != "copying")
+        self.assertEqual(node.call("LLEN", "list"), 8000)
+
+
+class Buckets(Case):
+    def test_pruning_spares_the_last_intact_backup(self):
+        [node] = self.cluster(1)
+        node.martletctl("backup", self.url, "--name", "good")
+        values = fill(node, 20)
+        node.martletctl("backup", self.url, "--name", "bad")
+        chunk = self.chunks()[0]
+        size = self.s3.head_object(Bucket=BUCKET, Key=chunk)["ContentLength"]
+        self.s3.put_object(Bucket=BUCKET, Key=chunk, Body=bytes(size))
+        self.expect_failure("is corrupt", node, "backup", "--check", self.url)
+        self.expect_failure("backup is 'good'", node, "restore", self.url, "--all")
+        node.martletctl("backup", "--prune", self.url, "--keep", 1)
+        self.assertEqual([each["name"] for each in self.sets(node)], ["good", "bad"])
+        node.martletctl("backup", self.url, "--keep", 1)
+        self.expect_values(self.restored(), values)
 
     @moto_only
     def test_archived_chunks_are_not_relied_on(self) -> None:
@@ -490,66 +556,6 @@ class Backups(unittest.TestCase):
             node.martletctl("backup", "--check", url)
 
     @soak_only
-    def test_restored_members_go_on_without_one_that_was_down(self) -> None:
-        nodes = self.cluster(3)
-        bank.Bank(nodes[0])
-        nodes.pop().kill()
-        nodes[0].martletctl("backup", self.url)
-        for node in nodes:
-            node.kill()
-            shutil.rmtree(node.data)
-        for number, node in enumerate(nodes, 1):
-            node.launch(BINARIES, self.settings | {"restore": f"{self.url}/node-{number}"})
-        for node in nodes:
-            wait_for("the loss to be noticed", lambda node=node: "declared dead" in node.log)
-        nodes[0].martletctl("recover", 3)
-        nodes[0].martletctl("forget", 3)
-        bank.check(nodes[1], {})
-
-    @soak_only
-    def test_a_partly_restored_key_is_reported(self) -> None:
-        node, other, _ = self.cluster(3)
-        for _ in range(50):
-            node.call("RPUSH", "list", *[bytes(1000)] * 1000)
-        node.martletctl("backup", self.url)
-        node.call("DEL", "list")
-        with ThreadPoolExecutor(1) as pool:
-            first = pool.submit(node.martletctl, "restore", self.url, "--all", status=1)
-            wait_for("the first part", lambda: node.call("LLEN", "list"))
-            node.stop()
-            self.assertIn("the restore has failed", first.result())
-        length = other.call("RPUSH", "list", "own")
-        self.assertIn("'list'", other.martletctl("restore", self.url, "--all", status=1))
-        self.assertEqual(other.call("LLEN", "list"), length)
-        other.martletctl("restore", self.url, "--all", "--replace")
-        self.assertEqual(other.call("LLEN", "list"), 50_000)
-
-    @soak_only
-    def test_a_very_large_key_is_replaced_whole_or_not_at_all(self) -> None:
-        [node] = self.cluster(1)
-        fill_list(node, "list", 80)
-        node.martletctl("backup", self.url)
-        node.call("LTRIM", "list", 0, 0)
-        node.martletctl("keyspace", "set", "list", "size-max=40mb")
-        self.expect_failure("do not fit", node, "restore", self.url, "--all", "--replace")
-        self.assertEqual(node.call("LLEN", "list"), 1)
-        node.martletctl("keyspace", "set", "list", "size-max=none")
-        order = {"directory": self.url, "step": "restore", "replace": True}
-        node.post("/v1/backup", order)
-        wait_for("the first part", lambda: node.call("LLEN", "list") > 1)
-        node.martletctl("backup", "--stop")
-        wait_for("the restore to end", lambda: node.get("/v1/backup")["state"] != "copying")
-        self.assertEqual(node.call("LLEN", "list"), 8000)
-
-    def test_a_wrong_key_is_refused(self):
-        [node] = self.cluster(1)
-        node.martletctl("backup", self.url)
-        for key in [(stores.KEY, stores.SECRET + "x"), (stores.KEY + "X", stores.SECRET)]:
-            self.use_key(*key)
-            self.expect_failure("s3-credentials-file", node, "backup", self.url)
-            self.expect_refusal("s3-credentials-file")
-
-    @soak_only
     def test_a_listing_has_several_pages(self):
         [node] = self.cluster(1)
         values = fill(node, 10)
@@ -568,4 +574,4 @@ class Backups(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    suites.main("tools/check-backups")

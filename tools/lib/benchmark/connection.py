@@ -1,13 +1,10 @@
 """A Redis connection that checks replies, and never waits for one without a limit."""
 
-import socket
 from collections.abc import Sequence
 from typing import Any
 
-from . import servers
-
-# The older parts of tools/bench have no type annotations.
-serving: Any = servers
+from harness import resp
+from harness.checks import ReplyError
 
 Command = Sequence[str | int]
 REPLY_SECONDS_MAX = 30
@@ -25,25 +22,14 @@ class NotMeasured(Exception):
         self.verdict = verdict
 
 
-def encode(command: Command) -> bytes:
-    words = [str(word).encode() for word in command]
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%b\r\n" % (len(w), w) for w in words)
-
-
-class Connection:
+class Connection(resp.Connection):
     """Cannot be used again after it has raised `NotMeasured`."""
 
     def __init__(self, address: tuple[str, int]) -> None:
         try:
-            self.socket = socket.create_connection(address, timeout=REPLY_SECONDS_MAX)
+            super().__init__(address, REPLY_SECONDS_MAX, as_text=True)
         except OSError as error:
             raise NotMeasured(FAILED, f"cannot connect: {error}") from error
-        self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self.stream = self.socket.makefile("rb")
-
-    def close(self) -> None:
-        self.stream.close()
-        self.socket.close()
 
     def pipeline(self, commands: Sequence[Command]) -> list[Any]:
         """Sends all commands before it reads, so their replies must be short."""
@@ -52,14 +38,16 @@ class Connection:
 
     def send(self, commands: Sequence[Command]) -> None:
         try:
-            self.socket.sendall(b"".join(map(encode, commands)))
+            self.socket.sendall(b"".join(resp.encode(*command) for command in commands))
         except OSError as error:
             raise NotMeasured(FAILED, f"{commands[0][0]}: {error}") from error
 
     def _replies(self, commands: Sequence[Command]) -> list[Any]:
         name = commands[0][0]
         try:
-            return [self._reply() for _ in commands]
+            return [self.read() for _ in commands]
+        except ReplyError as error:
+            raise NotMeasured(REFUSED, f"`{error}`") from error
         except TimeoutError as error:
             reason = f"no reply to {name} in {REPLY_SECONDS_MAX} s"
             raise NotMeasured(TOO_SLOW, reason) from error
@@ -76,9 +64,3 @@ class Connection:
         if reply != expected:
             raise NotMeasured(
                 FAILED, f"{commands[-1][0]} replied {reply!r:.80} instead of {expected!r:.80}")
-
-    def _reply(self) -> Any:
-        if self.stream.peek(1).startswith(b"-"):
-            error = self.stream.readline()[1:].decode(errors="replace").strip()
-            raise NotMeasured(REFUSED, f"`{error}`")
-        return serving.read_reply(self.stream)

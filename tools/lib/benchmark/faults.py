@@ -9,6 +9,8 @@ import sys
 import time
 import urllib.parse
 
+from harness.checks import ReplyError
+
 from . import proc
 from .report import number
 from .servers import (
@@ -223,7 +225,7 @@ def timed(address, *words):
     start, error = time.monotonic(), ""
     try:
         command(address, *words, timeout=20)
-    except ValueError as answer:
+    except (ReplyError, ConnectionError) as answer:
         error = str(answer)
     return time.monotonic() - start, error
 

@@ -1,6 +1,5 @@
 """The `latency` section: clients' p99 and p99.9 during hints, repair, a join and backups."""
 
-import contextlib
 import shutil
 import statistics
 import time
@@ -71,15 +70,8 @@ class Cluster:
         seconds, figures = time.monotonic() - began, clients.stop()
         return Measurement(seconds, usual, figures["latency_ms"], figures["failed"])
 
-    def wait(self, condition: Callable[[], object], pause: float = 0.25) -> None:
-        deadline = time.monotonic() + WORK_SECONDS_MAX
-        while time.monotonic() < deadline:
-            self.system.check()
-            with contextlib.suppress(OSError, ValueError):
-                if condition():
-                    return
-            time.sleep(pause)
-        raise servers.StartError(f"background work has not finished in {WORK_SECONDS_MAX} s")
+    def expect(self, condition: Callable[[], object], pause: float = 0.25) -> None:
+        self.system.expect("background work", condition, WORK_SECONDS_MAX, pause)
 
     def catch_up(self, keys: int, is_done: Callable[[], object]) -> Measurement:
         """The third node misses one write of each of so many keys."""
@@ -90,7 +82,7 @@ class Cluster:
         time.sleep(LEAD_SECONDS)
         repairing.start_again(self.programs, self.system)
         lead.stop()
-        return self.beside_clients(lambda: self.wait(is_done), usual)
+        return self.beside_clients(lambda: self.expect(is_done), usual)
 
     def hints(self) -> Measurement:
         result = self.catch_up(self.keys, lambda: failing.pending_hints(self.system) == 0)
@@ -119,7 +111,7 @@ class Cluster:
         self.system.addresses.append(address)
         self.system.processes.append(process)
         self.system.admins.append(process.admin)
-        self.wait(lambda: moving.ask(self.system, "/v1/transfers")["under_way"], pause=0.02)
+        self.expect(lambda: moving.ask(self.system, "/v1/transfers")["under_way"], pause=0.02)
 
     def has_settled(self) -> bool:
         return not moving.ask(self.system, "/v1/transfers")["moving"]
@@ -128,7 +120,7 @@ class Cluster:
         self.before_join, lead = self.usual_latency(), self.clients(WORK_SECONDS_MAX)
         self.add_node()
         lead.stop()
-        return self.beside_clients(lambda: self.wait(self.has_settled), self.before_join)
+        return self.beside_clients(lambda: self.expect(self.has_settled), self.before_join)
 
     def after_join(self) -> Measurement:
         """What the fourth node's process and forwarding cost on shared cores, without any work."""
@@ -138,7 +130,7 @@ class Cluster:
         self.runner.settle(self.system)
         self.add_node()
         began = time.monotonic()
-        self.wait(self.has_settled, pause=0.05)
+        self.expect(self.has_settled, pause=0.05)
         return Measurement(time.monotonic() - began, {}, {})
 
 

@@ -10,8 +10,10 @@ import threading
 import time
 from typing import NamedTuple
 
+from harness.checks import ReplyError
+from harness.resp import read_reply
+
 from .rude import Connection, encode
-from .servers import read_reply
 
 # In nearly all of 256 partitions.
 KEYS = 1000
@@ -94,10 +96,10 @@ class Client:
             if address not in self.connections:
                 self.connections[address] = Connection(address)
             self.connections[address].send(encode(*words))
-            reply = read_reply(self.connections[address].stream)
+            reply = read_reply(self.connections[address].stream, as_text=True)
             if not is_write:
                 value = ABSENT if reply is None else int(reply) if reply.isdecimal() else STRANGE
-        except (OSError, ValueError) as failure:
+        except (OSError, ReplyError) as failure:
             error = str(failure) or type(failure).__name__
             # An answer may come late.
             self.close()

@@ -8,6 +8,8 @@ import urllib.request
 from collections.abc import Callable
 from typing import Any
 
+from harness.waiting import wait_for
+
 from . import report as reports
 from . import runner as runners
 from . import servers
@@ -26,13 +28,9 @@ FAILOVER_KEYS = 30
 WAIT_SECONDS_MAX = 30
 
 
-def wait_for(what: str, condition: Callable[[], bool]) -> float:
-    """Returns how many seconds it took."""
+def seconds_until(what: str, condition: Callable[[], bool]) -> float:
     began = time.monotonic()
-    while not condition():
-        if time.monotonic() > began + WAIT_SECONDS_MAX:
-            raise serving.StartError(f"{what} has not happened in {WAIT_SECONDS_MAX} s")
-        time.sleep(0.002)
+    wait_for(what, condition, WAIT_SECONDS_MAX, interval=0.002)
     return time.monotonic() - began
 
 
@@ -51,11 +49,11 @@ def etcd_failover(system: Untyped) -> float:
         status = call_etcd(address, "maintenance/status", {})
         return bool(status and status["leader"] == status["header"]["member_id"])
 
-    wait_for("an election", lambda: any(map(leads, system.addresses)))
+    seconds_until("an election", lambda: any(map(leads, system.addresses)))
     leader = list(map(leads, system.addresses)).index(True)
     system.processes[leader].kill()
     survivor, key = system.addresses[leader - 1], base64.b64encode(b"key").decode()
-    return wait_for(
+    return seconds_until(
         "a write", lambda: call_etcd(survivor, "kv/put", {"key": key, "value": key}) is not None)
 
 
@@ -68,9 +66,9 @@ def martlet_failover(system: Untyped) -> float:
         except NotMeasured:
             return False
 
-    wait_for("a write", writes_all)
+    seconds_until("a write", writes_all)
     system.processes[1].kill()
-    return wait_for("a write", writes_all)
+    return seconds_until("a write", writes_all)
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
@@ -83,7 +81,7 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     theirs = programs.start_etcd()
     ours = programs.start_martlet("Martlet ×3", nodes=3, n=3, wal_sync="always")
     serving.set_keyspace(ours.admins[0], "key:", mode="linearizable")
-    wait_for("the change of modes", lambda: not json.loads(
+    seconds_until("the change of modes", lambda: not json.loads(
         serving.ask_admin(ours.admins[0], "/v1/keyspaces"))["mode_change"])
     for system in (theirs, ours):
         runner.load(system, options)

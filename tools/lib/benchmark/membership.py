@@ -1,7 +1,6 @@
 """Restarts servers and adds nodes to a cluster."""
 
 import json
-import time
 from collections.abc import Callable, Mapping
 from typing import Any
 
@@ -18,18 +17,8 @@ def ask(system: Untyped, path: str) -> Any:
     return json.loads(serving.ask_admin(system.admins[0], path))
 
 
-def wait(system: Untyped, what: str, condition: Callable[[], object]) -> None:
-    """Polls until the condition holds. A node that does not respond yet is asked again."""
-    deadline = time.monotonic() + WAIT_SECONDS_MAX
-    while time.monotonic() < deadline:
-        system.check()
-        try:
-            if condition():
-                return
-        except (OSError, ValueError):
-            pass
-        time.sleep(0.1)
-    raise servers.StartError(f"{what} took over {WAIT_SECONDS_MAX} s")
+def expect(system: Untyped, what: str, condition: Callable[[], object]) -> None:
+    system.expect(what, condition, WAIT_SECONDS_MAX, interval=0.1)
 
 
 def restart(programs: Untyped, system: Untyped, index: int = 0) -> None:
@@ -37,7 +26,7 @@ def restart(programs: Untyped, system: Untyped, index: int = 0) -> None:
     old = system.processes[index]
     programs.stop(serving.System(system.name, [], [old]))
     system.processes[index] = programs.start(old.args, old.log.parent)
-    wait(system, "the restart", lambda: serving.serves(system.addresses[index]))
+    expect(system, "the restart", lambda: serving.serves(system.addresses[index]))
 
 
 def wait_balanced(system: Untyped) -> None:
@@ -46,7 +35,7 @@ def wait_balanced(system: Untyped) -> None:
         placed = sum(0 < node["vnodes"] == node["vnodes_wanted"] for node in state["nodes"])
         return not state["moving"] and placed == len(system.processes)
 
-    wait(system, "rebalancing", is_balanced)
+    expect(system, "rebalancing", is_balanced)
 
 
 def join(programs: Untyped, system: Untyped, settings: Mapping[str, object]) -> None:

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from releases.nodes import Connection
+from harness.resp import Connection
 
 from . import follow, servers
 from . import report as reports
@@ -25,7 +25,7 @@ VALUE_SIZES = [10_000_000, 2_000_000, *[500_000] * 8, *[10_000] * 100]
 
 
 def call(system: Untyped, *words: bytes | str | int) -> Any:
-    with contextlib.closing(Connection(system.addresses[0][1])) as connection:
+    with Connection(system.addresses[0]) as connection:
         return connection.call(*words)
 
 

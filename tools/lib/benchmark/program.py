@@ -8,6 +8,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from harness.programs import build
+
 from . import datatypes, machine, rude, setup
 from .report import Report
 from .runner import Runner, Settings
@@ -141,7 +143,8 @@ def server_directory(options):
 def measure(options):
     names = options.sections or list(SECTIONS)
     setup.install(REPOSITORY, names)
-    binaries = (options.binaries or setup.build(REPOSITORY)).resolve()
+    products = ("martlet", "martlet-bench", "martletctl", "martlet-dump")
+    binaries = (options.binaries or build(*products, profile="package")).resolve()
     for name in ("martlet", "martlet-bench"):
         if not (binaries / name).exists():
             raise setup.SetupError(f"there is no {name} in {binaries}")

@@ -7,10 +7,14 @@ import socket
 import time
 from pathlib import Path
 
+from harness.checks import ReplyError
+from harness.resp import read_reply
+from harness.waiting import Timeout
+
 from . import repair
 from .faults import say, seconds_text
 from .report import mebibytes
-from .servers import StartError, command, metric, read_reply, serves, wait_until
+from .servers import StartError, command, metric, serves, wait_until
 
 KEYS, KEYS_QUICK = 1_000_000, 100_000
 RESTART_KEYS_FACTOR = 5
@@ -42,7 +46,7 @@ def value_of(key):
 
 
 def replies(address, commands):
-    """The replies to commands of one connection, in their order; errors as ValueError."""
+    """The replies to commands of one connection, in their order; errors as ReplyError."""
     with socket.create_connection(address, timeout=60) as connection:
         stream = connection.makefile("rb")
         for first in range(0, len(commands), WINDOW):
@@ -50,8 +54,8 @@ def replies(address, commands):
             connection.sendall("".join(each + "\r\n" for each in window).encode())
             for _ in window:
                 try:
-                    yield read_reply(stream)
-                except ValueError as error:
+                    yield read_reply(stream, as_text=True)
+                except ReplyError as error:
                     yield error
 
 
@@ -59,7 +63,7 @@ def carry_out(address, commands):
     """Repeats those that a busy machine has refused."""
     for _ in range(10):
         commands = [each for each, reply in zip(commands, replies(address, commands))
-                    if isinstance(reply, ValueError)]
+                    if isinstance(reply, ReplyError)]
         if not commands:
             return
         time.sleep(1)
@@ -71,23 +75,25 @@ def check(address, keys, expected, r):
     found = replies(address, [f"CONSISTENCY R {r}", *[f"GET {key}" for key in keys]])
     next(found)
     unexpected = [reply for key, reply in zip(keys, found) if reply != expected(key)]
-    failed = sum(isinstance(reply, ValueError) for reply in unexpected)
+    failed = sum(isinstance(reply, ReplyError) for reply in unexpected)
     return len(unexpected) - failed, failed
 
 
-def wait_for(martlet, what, left):
+def time_until_zero(martlet, what, left):
     """Seconds until `left()` is 0; none where it never was."""
     began, said = time.monotonic(), 0
-    while (now := time.monotonic() - began) < WAIT_SECONDS_MAX:
-        martlet.check()
-        # A node that has too much to do may not tell.
-        with contextlib.suppress(OSError):
-            if not (count := left()):
-                return now
-            if now - said >= 10:
-                said = now
-                say(f"{now:5.1f} s: {count:,.0f} {what}")
-        time.sleep(1)
+
+    def is_zero():
+        nonlocal said
+        count, now = left(), time.monotonic() - began
+        if count and now - said >= 10:
+            said = now
+            say(f"{now:5.1f} s: {count:,.0f} {what}")
+        return not count
+
+    with contextlib.suppress(Timeout):
+        martlet.expect(what, is_zero, WAIT_SECONDS_MAX, interval=1)
+        return time.monotonic() - began
     return None
 
 
@@ -149,7 +155,7 @@ def damage(programs, runner, report):
         return sum(repair.total(martlet, name)
                    for name in ("martlet_storage_damaged", "martlet_partition_gaps"))
 
-    seconds = wait_for(martlet, "partitions with gaps, and damaged disks", left)
+    seconds = time_until_zero(martlet, "partitions with gaps, and damaged disks", left)
     healed, sent = metric(martlet.admins[1], HEALED), repair.total(martlet, repair.KEYS_SENT)
     wrong, failed = map(sum, zip(*reads))
     missing = sum(sum(check(address, keys, value_of, 1)) for address in martlet.addresses[1:])
@@ -216,9 +222,9 @@ def purge(programs, runner, report):
         carry_out(martlet.addresses[0], [f"DEL {key}" for key in deleted])
         time.sleep(3 * PURGE_REST_SECONDS)
         early = sum(metric(admin, PURGED) for admin in martlet.admins[:2])
-    seconds = wait_for(martlet, "tombstones are left", lambda: max(
+    seconds = time_until_zero(martlet, "tombstones are left", lambda: max(
         repair.total(martlet, TOMBSTONES), 6 * count - repair.total(martlet, PURGED)))
-    freed = wait_for(martlet, "bytes too many", lambda: max(
+    freed = time_until_zero(martlet, "bytes too many", lambda: max(
         0, space(martlet) - SPACE_RATIO_MAX * space(plain)))
     used, least = space(martlet), space(plain)
     back = sum(check(martlet.addresses[2], deleted + expired, lambda key: None, 1))

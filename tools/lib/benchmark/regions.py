@@ -9,9 +9,12 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
+from harness.checks import Failure
+from harness.nodes import Node
+from harness.ports import HOST
+from harness.waiting import wait_for
 from regions.cluster import Cluster, has_caught_up, running, settle
 from regions.ledger import Ledger
-from releases.nodes import HOST, Connection, Failure, Node, wait_for
 
 from . import servers
 
@@ -99,17 +102,15 @@ class Scenario:
         count = 20 if self.runner.settings.quick else 200
         with (
             self.background_load(),
-            contextlib.closing(Connection(self.eu[0].port)) as near,
-            contextlib.closing(Connection(self.us[0].port)) as far,
+            self.eu[0].connect() as near,
+            self.us[0].connect() as far,
         ):
 
             def write_and_see(number: int) -> None:
                 near.call("SET", f"seen:{number}", "value")
-                deadline = time.monotonic() + CATCH_UP_SECONDS_MAX
-                while far.call("GET", f"seen:{number}") is None:
-                    if time.monotonic() > deadline:
-                        raise Failure("a write has not reached the other region")
-                    time.sleep(POLL_SECONDS)
+                wait_for(
+                    "a write to reach the other region", lambda: far.call("GET", f"seen:{number}"),
+                    CATCH_UP_SECONDS_MAX, interval=POLL_SECONDS)
 
             median, p99 = time_calls(count, write_and_see)
             self.note(
@@ -210,7 +211,5 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
             scenario.measure_replication()
             scenario.measure_cut(baseline)
             scenario.measure_loss()
-        except Failure as error:
-            raise servers.StartError(str(error)) from error
         finally:
             report.table(["", "measured", "goal"], scenario.rows)

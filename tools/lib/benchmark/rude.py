@@ -10,6 +10,8 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
+from harness.resp import encode
+
 MEGABYTE = 1 << 20
 # The default of `value-max`.
 LARGE = 16 * MEGABYTE
@@ -19,14 +21,6 @@ COLD = 60
 # A rude client that was disconnected is back after so many seconds.
 PAUSE_SECONDS = 0.05
 REPLY_SECONDS_MAX = 60
-
-
-def encode(*words):
-    parts = [b"*%d\r\n" % len(words)]
-    for word in words:
-        content = word if isinstance(word, bytes) else str(word).encode()
-        parts += [b"$%d\r\n" % len(content), content, b"\r\n"]
-    return b"".join(parts)
 
 
 class Connection:

@@ -10,14 +10,17 @@ import urllib.parse
 import urllib.request
 from pathlib import Path
 
+from harness.checks import Failure
+from harness.resp import Connection
+from harness.waiting import wait_for
+
 START_SECONDS_MAX = 30
 # Of one that runs under another program, which may be a hundred times slower.
 WATCHED_START_SECONDS_MAX = 300
 STOP_SECONDS_MAX = 20
 
-
-class StartError(Exception):
-    """A server does not serve."""
+# A server does not serve.
+StartError = Failure
 
 
 def free_ports(count):
@@ -50,6 +53,10 @@ class System:
         for process in self.processes:
             if process.poll() is not None:
                 raise StartError(f"{self.name}: a server ended with status {process.returncode}")
+
+    def expect(self, what, condition, seconds, interval):
+        """Waits for a condition, and fails at once if a process ends."""
+        wait_for(what, lambda: self.check() or condition(), seconds, interval=interval)
 
 
 class Programs:
@@ -184,19 +191,11 @@ class Programs:
 
 
 def wait_until(process, name, condition, seconds=START_SECONDS_MAX):
-    deadline = time.monotonic() + seconds
-    while True:
-        try:
-            if condition():
-                return
-        except (OSError, ValueError):
-            pass
-        if process.poll() is not None:
-            raise StartError(
-                f"{name} ended with status {process.returncode}: {last_line(process.log)}")
-        if time.monotonic() > deadline:
-            raise StartError(f"{name} does not serve: {last_line(process.log)}")
-        time.sleep(0.01)
+    """Like `System.expect` for one process, with the end of its log in a failure."""
+    try:
+        System(name, [], [process]).expect(name, condition, seconds, interval=0.01)
+    except StartError as error:
+        raise StartError(f"{error}: {last_line(process.log)}") from None
 
 
 def last_line(log):
@@ -249,27 +248,6 @@ def metric(admin, name):
 
 
 def command(address, *words, timeout=2):
-    """Sends one command and returns its reply; an error reply is a ValueError."""
-    with socket.create_connection(address, timeout=timeout) as connection:
-        parts = [f"*{len(words)}\r\n"] + [f"${len(word)}\r\n{word}\r\n" for word in words]
-        connection.sendall("".join(parts).encode())
-        with connection.makefile("rb") as stream:
-            return read_reply(stream)
-
-
-def read_reply(stream):
-    line = stream.readline()
-    if not line.endswith(b"\r\n"):
-        raise ValueError("no reply")
-    mark, text = line[:1], line[1:-2].decode()
-    if mark == b"+":
-        return text
-    if mark == b"-":
-        raise ValueError(text)
-    if mark == b":":
-        return int(text)
-    if mark == b"$":
-        return None if int(text) < 0 else stream.read(int(text) + 2)[:-2].decode(errors="replace")
-    if mark == b"*":
-        return [read_reply(stream) for _ in range(int(text))]
-    raise ValueError("not a reply")
+    """Sends one command and returns its reply; an error reply is a ReplyError."""
+    with Connection(address, timeout, as_text=True) as connection:
+        return connection.call(*words)

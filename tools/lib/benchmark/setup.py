@@ -1,8 +1,7 @@
-"""Installs what is missing, and builds."""
+"""Installs what is missing."""
 
 import subprocess
 import sys
-from pathlib import Path
 
 # What it is compared with. What Martlet is built with, tools/setup knows.
 PACKAGES = {
@@ -24,17 +23,6 @@ class SetupError(Exception):
 def install(repository, sections):
     wanted = {package for name in sections for package in PACKAGES.get(name, PACKAGES_DEFAULT)}
     run([repository / "tools" / "setup", *sorted(wanted)])
-
-
-def build(repository):
-    """Builds in release mode, and returns where the programs are."""
-    print("building", file=sys.stderr, flush=True)
-    command = ["swift", "build", "-c", "release", "--package-path", str(repository)]
-    for product in ("martlet", "martlet-bench", "martletctl", "martlet-dump"):
-        run(command + ["--product", product])
-    shown = subprocess.run(
-        command + ["--show-bin-path"], check=True, capture_output=True, text=True)
-    return Path(shown.stdout.strip())
 
 
 def run(command):

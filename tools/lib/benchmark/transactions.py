@@ -12,9 +12,11 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from harness.resp import encode
+
 from . import kvrocks
 from . import report as reports
-from .connection import FAILED, REFUSED, TOO_SLOW, Command, Connection, NotMeasured, encode
+from .connection import FAILED, REFUSED, TOO_SLOW, Command, Connection, NotMeasured
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any
@@ -63,7 +65,7 @@ class Workload:
 
     def requests(self) -> list[bytes]:
         return [
-            b"".join(encode(command) for _ in range(self.depth) for command in self.draw())
+            b"".join(encode(*command) for _ in range(self.depth) for command in self.draw())
             for _ in range(2 * KEYS // self.depth)]
 
 
@@ -179,9 +181,9 @@ def read_block_cost(system: Untyped, seconds: float) -> float:
     keys = [f"hash:{index}" for index in range(500)]
     with contextlib.ExitStack() as stack:
         connect(stack, system, 0).pipeline([["HSET", key, "f", value()] for key in keys])
-    reads = b"".join(encode(["HGET", key, "f"]) for key in keys)
+    reads = b"".join(encode("HGET", key, "f") for key in keys)
     _, plain = drive(system, [reads], 2 * len(keys), 1, seconds)
-    block = encode(["MULTI"]) + reads + encode(["EXEC"])
+    block = encode("MULTI") + reads + encode("EXEC")
     return plain / drive(system, [block], 3 * len(keys) + 2, 1, seconds)[1]
 
 

@@ -8,9 +8,11 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from harness.resp import encode
+
 from . import report as reports
 from . import sidekiq, transactions
-from .connection import Command, encode
+from .connection import Command
 from .transactions import connect, cpu_seconds
 
 # The older parts of tools/bench have no type annotations.
@@ -109,7 +111,7 @@ def idle_share(system: Untyped, command: Callable[[int], Command] | None, second
         for index in range(IDLE_CLIENTS if command else 0):
             address = system.addresses[index % len(system.addresses)]
             client = stack.enter_context(socket.create_connection(address))
-            client.sendall(encode(command(index)) if command else b"")
+            client.sendall(encode(*command(index)) if command else b"")
         time.sleep(3)
         before = cpu_seconds(system)
         time.sleep(seconds)

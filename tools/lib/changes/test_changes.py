@@ -1,22 +1,25 @@
 """`DCHANGES` and `martlet-dump mirror`, as an operator uses them."""
 
+import os
 import shutil
+import tempfile
 import unittest
 from collections.abc import Iterable
+from functools import cache
+from pathlib import Path
 from typing import Any
 
 import redis
-from manual.cluster import HOST
-from ports import reserve_port
+from harness import suites
+from harness.nodes import SMALL, Node, Nodes, wait_until_settled
+from harness.ports import HOST, reserve_port
+from harness.programs import Process, run
+from harness.redis_server import Redis
+from harness.resp import Server
+from harness.waiting import TIMEOUT_SECONDS, wait_for
 
-from changes.servers import (
-    BINARIES,
-    Node,
-    Sandbox,
-    connect,
-    wait_until,
-    wait_until_whole,
-)
+BINARIES = Path(os.environ["BINARIES"])
+SETTINGS = SMALL | {"request-timeout-ms": 20_000}
 
 Change = tuple[int, bytes]
 # As docs/changes.md has them.
@@ -26,6 +29,11 @@ TARGET_RULES = (
     " +cluster|slots +cluster|nodes"
 )
 TRANSIENT = ("NOQUORUM", "TRYAGAIN", "CLOCK", "OVERLOADED")
+
+
+@cache
+def client_of(server: Server, **options: Any) -> Any:
+    return redis.Redis(HOST, server.port, socket_timeout=TIMEOUT_SECONDS, **options)
 
 
 def call(client: Any, *words: object) -> Any:
@@ -40,20 +48,20 @@ def call(client: Any, *words: object) -> Any:
                 raise
         return bool(replies)
 
-    wait_until(str(words[0]), attempt)
+    wait_for(str(words[0]), attempt)
     return replies[0]
 
 
 def write(node: Node, prefix: str, count: int) -> set[Change]:
     keys = [f"{prefix}{number}".encode() for number in range(count)]
     for key in keys:
-        call(node.client, "SET", key, "v")
+        call(client_of(node), "SET", key, "v")
     return {(0, key) for key in keys}
 
 
 class Consumer:
     def __init__(self, node: Node) -> None:
-        self.cursor = call(node.client, "DCHANGES", "$")[0]
+        self.cursor = call(client_of(node), "DCHANGES", "$")[0]
 
     def page(self, client: Any, *options: object) -> list[Change]:
         self.cursor, keys = call(client, "DCHANGES", self.cursor, *options)
@@ -69,15 +77,16 @@ class Consumer:
         missing = set(keys)
 
         def is_complete() -> bool:
-            missing.difference_update(self.page(node.client, "BLOCK", 100))
+            missing.difference_update(self.page(client_of(node), "BLOCK", 100))
             return not missing
 
-        wait_until("the changes", is_complete)
+        wait_for("the changes", is_complete)
 
 
 class Case(unittest.TestCase):
     def setUp(self) -> None:
-        self.sandbox = Sandbox(self)
+        self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        self.nodes = self.enterContext(Nodes(self.folder, BINARIES, SETTINGS))
 
     def assert_error(self, pattern: str, client: Any, *words: object) -> None:
         with self.assertRaisesRegex(redis.ResponseError, pattern):
@@ -86,27 +95,27 @@ class Case(unittest.TestCase):
 
 class Stream(Case):
     def test_policies_options_and_permissions(self) -> None:
-        node = Node(self.sandbox, "a", "--feature-level=3", "--flush=yes")
-        client = node.client
+        node = self.nodes.start(feature_level=3, flush="yes")
+        client = client_of(node)
         self.assert_error("needs feature level 4", client, "DCHANGES", "$")
-        refusal = node.control("keyspace", "set", "user:", "changes=24h", status=1)
+        refusal = node.martletctl("keyspace", "set", "user:", "changes=24h", status=1)
         self.assertIn("needs feature level 4", refusal)
-        self.assertIn("No keyspaces", node.control("keyspace", "list"))
-        node.control("upgrade", "finalize")
+        self.assertIn("No keyspaces", node.martletctl("keyspace", "list"))
+        node.martletctl("upgrade", "finalize")
         self.assert_error("change stream is off", client, "DCHANGES", "$")
         write(node, "user:", 3)
         self.assertEqual(node.metric("martlet_journal_entries_total"), 0)
-        self.assertIn("1s to 365d", node.control("keyspace", "set", "a", "changes=1w", status=1))
-        self.assertIn("changes = 24h", node.control("keyspace", "set", "user:", "changes=24h"))
-        node.control("keyspace", "set", "user:lock:", "mode=linearizable")
-        node.control("keyspace", "database", "3", "changes=90s")
-        self.assertRegex(node.control("keyspace", "list"), r"user: +24h\n.*database 3 +90s")
+        self.assertIn("1s to 365d", node.martletctl("keyspace", "set", "a", "changes=1w", status=1))
+        self.assertIn("changes = 24h", node.martletctl("keyspace", "set", "user:", "changes=24h"))
+        node.martletctl("keyspace", "set", "user:lock:", "mode=linearizable")
+        node.martletctl("keyspace", "database", "3", "changes=90s")
+        self.assertRegex(node.martletctl("keyspace", "list"), r"user: +24h\n.*database 3 +90s")
 
         consumer = Consumer(node)
         start = consumer.cursor
         expected = write(node, "user:", 30) | write(node, "user:lock:", 2)
         write(node, "other:", 3)
-        connect(node.port, db=3).sadd("set", "m")
+        client_of(node, db=3).sadd("set", "m")
         client.pipeline().incr("user:t1").rpush("user:t2", "e").execute()
         client.delete("user:0")
         expected |= {(3, b"set"), (0, b"user:t1"), (0, b"user:t2")}
@@ -118,7 +127,7 @@ class Stream(Case):
 
         rules = ["on", ">pw", "~user:t*", "~set", "+dchanges", "+ping"]
         client.execute_command("ACL", "SETUSER", "app", *rules)
-        app = connect(node.port, username="app", password="pw")
+        app = client_of(node, username="app", password="pw")
         consumer.cursor = start
         self.assertEqual(consumer.drain(app), {(0, b"user:t1"), (0, b"user:t2")})
         forged = start[:-1] + (b"0" if start[-1:] != b"0" else b"1")
@@ -142,14 +151,14 @@ class Stream(Case):
         self.assertEqual(client.execute_command("CLIENT", "UNBLOCK", waiter), 1)
         self.assertEqual(blocked.read_response()[1], [])
         self.block(node, client, consumer).disconnect()
-        wait_until("the disconnect", lambda: client.info()["blocked_clients"] == 0)
+        wait_for("the disconnect", lambda: client.info()["blocked_clients"] == 0)
 
-        node.control("keyspace", "set", "user:", "changes=7d")
+        node.martletctl("keyspace", "set", "user:", "changes=7d")
         self.assertEqual(consumer.page(client), [])
         client.flushall()
         self.assert_error("^RESYNC .*flushed", client, "DCHANGES", consumer.cursor)
         consumer = Consumer(node)
-        node.control("keyspace", "unset", "user:")
+        node.martletctl("keyspace", "unset", "user:")
         self.assert_error("^RESYNC", client, "DCHANGES", consumer.cursor)
         self.assertEqual(node.metric("martlet_changes_resyncs_total"), 2)
 
@@ -157,50 +166,50 @@ class Stream(Case):
         connection = client.connection_pool.make_connection()
         self.addCleanup(connection.disconnect)
         connection.send_command("DCHANGES", consumer.cursor, "BLOCK", 0)
-        wait_until("a blocked client", lambda: node.client.info()["blocked_clients"] == 1)
+        wait_for("a blocked client", lambda: client_of(node).info()["blocked_clients"] == 1)
         return connection
 
     def test_restarts_rollback_and_trimming(self) -> None:
-        node = Node(self.sandbox, "a", "--wal-sync=60000")
-        node.control("keyspace", "set", "", "changes=1h")
+        node = self.nodes.add()
+        node.settings["wal-sync"] = 60_000
+        node.start()
+        node.martletctl("keyspace", "set", "", "changes=1h")
         consumer = Consumer(node)
         expected = set()
         for shards in (3, 1):
             expected |= write(node, f"{shards}:", 20)
             node.kill()
-            node.start(f"--shards={shards}")
+            node.start(shards=shards)
         expected |= write(node, "last:", 20)
         node.kill()
-        folder = self.sandbox.folder
-        shutil.copytree(folder / "a", folder / "copy")
+        copy = shutil.copytree(node.data, self.folder / "copy")
         node.start()
-        self.assertEqual(consumer.drain(node.client), expected)
+        self.assertEqual(consumer.drain(client_of(node)), expected)
 
         # The cursor has not seen the entries that the rollback takes away.
         write(node, "lost:", 5)
         node.kill()
-        shutil.rmtree(folder / "a")
-        (folder / "copy").rename(folder / "a")
+        shutil.rmtree(node.data)
+        copy.rename(node.data)
         node.start()
-        self.assert_error("^RESYNC", node.client, "DCHANGES", consumer.cursor)
+        self.assert_error("^RESYNC", client_of(node), "DCHANGES", consumer.cursor)
 
         behind, current = Consumer(node), Consumer(node)
         current.expect(node, write(node, "old:", 5))
-        node.control("keyspace", "set", "", "changes=1s")
-        wait_until("trimming by age", lambda: node.metric("martlet_journal_bytes") == 0)
-        self.assert_error("^RESYNC .*retention", node.client, "DCHANGES", behind.cursor)
-        self.assertEqual(current.page(node.client), [])
-        node.control("keyspace", "set", "", "changes=1h")
-        node.client.config_set("journal-bytes-max", "64kb")
+        node.martletctl("keyspace", "set", "", "changes=1s")
+        wait_for("trimming by age", lambda: node.metric("martlet_journal_bytes") == 0)
+        self.assert_error("^RESYNC .*retention", client_of(node), "DCHANGES", behind.cursor)
+        self.assertEqual(current.page(client_of(node)), [])
+        node.martletctl("keyspace", "set", "", "changes=1h")
+        client_of(node).config_set("journal-bytes-max", "64kb")
         write(node, "k" * 4000, 50)
-        wait_until("trimming by size", lambda: node.metric("martlet_journal_bytes") <= 65536)
-        self.assert_error("^RESYNC", node.client, "DCHANGES", current.cursor)
+        wait_for("trimming by size", lambda: node.metric("martlet_journal_bytes") <= 65536)
+        self.assert_error("^RESYNC", client_of(node), "DCHANGES", current.cursor)
 
     def test_failures_and_rebalancing(self) -> None:
-        a = Node(self.sandbox, "a", "--cluster-mode=yes")
-        b, c = a.join("b"), a.join("c")
-        wait_until_whole([a, b, c])
-        a.control("keyspace", "set", "user:", "changes=24h")
+        a, b, c = self.nodes.cluster(3, cluster_mode="yes")
+        wait_until_settled([a, b, c])
+        a.martletctl("keyspace", "set", "user:", "changes=24h")
         paused, live = Consumer(b), Consumer(a)
         expected = write(a, "user:a", 30)
         live.expect(c, expected)
@@ -209,25 +218,25 @@ class Stream(Case):
         late = Consumer(a)
         during = write(a, "user:b", 30)
         live.expect(b, during)
-        c.start("--shards=1")
-        wait_until_whole([a, b, c])
+        c.start(cluster_mode="yes", shards=1)
+        wait_until_settled([a, b, c])
         late.expect(c, during)
 
-        d = a.join("d")
-        wait_until_whole([a, b, c, d])
+        d = self.nodes.start(cluster_mode="yes", join=a.peer_address)
+        wait_until_settled([a, b, c, d])
         expected |= during | write(d, "user:c", 30)
-        a.control("partitions", "128")
-        a.control("leave", "2")
-        wait_until("the node to leave", lambda: b.process.poll() is not None)
-        wait_until_whole([a, c, d])
+        a.martletctl("partitions", "128")
+        a.martletctl("leave", "2")
+        b.process.expect_exit(0)
+        wait_until_settled([a, c, d])
         paused.expect(d, expected | write(c, "user:d", 30))
 
-        paused.drain(a.client)
+        paused.drain(client_of(a))
         c.kill()
         d.kill()
         with self.assertRaisesRegex(redis.ResponseError, "^NOQUORUM"):
             for _ in range(100):
-                paused.cursor = a.client.execute_command("DCHANGES", paused.cursor)[0]
+                paused.cursor = client_of(a).execute_command("DCHANGES", paused.cursor)[0]
 
 
 def contents(client: Any) -> dict[bytes, tuple[bytes, object, int]]:
@@ -250,32 +259,39 @@ def contents(client: Any) -> dict[bytes, tuple[bytes, object, int]]:
 class Mirror(Case):
     def setUp(self) -> None:
         super().setUp()
-        self.node = Node(self.sandbox, "a", "--flush=yes")
-        self.mirror = [str(BINARIES / "martlet-dump"), "mirror"]
-        self.mirror += ["--node", f"{HOST}:{self.node.port}"]
+        self.node = self.nodes.start(flush="yes")
+        self.mirror = [BINARIES / "martlet-dump", "mirror", "--node", self.node.address]
+        self.variables: dict[str, str] = {}
+
+    def redis(self, *options: object, port: int | None = None) -> Redis:
+        return self.enterContext(Redis(self.folder, *options, port=port))
+
+    def run_mirror(self, *words: object, status: int = 0) -> str:
+        return run(*self.mirror, *words, status=status, cwd=self.folder, variables=self.variables)
+
+    def start_mirror(self, url: str) -> Process:
+        return self.enterContext(Process([*self.mirror, url], self.folder / "log", self.variables))
 
     def test_all_types_over_tls_through_restarts(self) -> None:
-        sandbox, source = self.sandbox, self.node.client
-        sandbox.run(str(BINARIES / "martletctl"), "tls", "init", "--dir", "tls", HOST)
-        files = f"--tls-cert-file tls/{HOST}.crt --tls-key-file tls/{HOST}.key"
-
-        def settings(port: int) -> str:
-            user = f"--user mirror on >s3cr:et {TARGET_RULES}"
-            return f"--port 0 --tls-port {port} {files} --tls-auth-clients no {user}"
-
-        server, port = sandbox.start_redis(settings)
-        tls = {"ssl": True, "ssl_ca_certs": str(sandbox.folder / "tls/ca.crt")}
-        target = connect(port, **tls)
+        source, port, files = client_of(self.node), reserve_port(), self.folder / "tls"
+        run(BINARIES / "martletctl", "tls", "init", "--dir", files, HOST)
+        settings = [
+            "--port", 0, "--tls-port", port, "--tls-cert-file", files / f"{HOST}.crt",
+            "--tls-key-file", files / f"{HOST}.key", "--tls-auth-clients", "no",
+            "--user", "mirror", "on", ">s3cr:et", *TARGET_RULES.split(),
+        ]  # fmt: skip
+        server = self.redis(*settings, port=port)
+        tls = {"ssl": True, "ssl_ca_certs": str(files / "ca.crt")}
+        target = client_of(server, **tls)
         source.execute_command("ACL", "SETUSER", "reader", "on", ">pw", *SOURCE_RULES.split())
-        sandbox.environment["MARTLET_PASSWORD"] = "pw"
-        mirror = [*self.mirror, "--whole-max", "4096", "--target-cacert", "tls/ca.crt"]
-        mirror += ["--user", "reader"]
-        output = sandbox.run(*mirror, f"rediss://mirror:wr0ng@{HOST}:{port}", status=1)
+        self.variables["MARTLET_PASSWORD"] = "pw"
+        self.mirror += ["--whole-max", 4096, "--target-cacert", "tls/ca.crt", "--user", "reader"]
+        output = self.run_mirror(f"rediss://mirror:wr0ng@{server.address}", status=1)
         self.assertIn("WRONGPASS", output)
         self.assertNotIn("wr0ng", output)
-        mirror.append(f"rediss://mirror:s3cr%3Aet@{HOST}:{port}")
-        self.assertIn("change stream is off", sandbox.run(*mirror, status=1))
-        self.node.control("keyspace", "set", "", "changes=24h")
+        url = f"rediss://mirror:s3cr%3Aet@{server.address}"
+        self.assertIn("change stream is off", self.run_mirror(url, status=1))
+        self.node.martletctl("keyspace", "set", "", "changes=24h")
 
         def is_equal() -> bool:
             return contents(target) == contents(source)
@@ -290,130 +306,117 @@ class Mirror(Case):
         source.xgroup_create("stream", "group", "0")
         source.xreadgroup("group", "reader", {"stream": ">"})
         target.set("stale", 1)
-        process = sandbox.start("mirror.log", *mirror)
-        wait_until("the first copy", lambda: "following changes" in sandbox.log("mirror.log"))
+        process = self.start_mirror(url)
+        process.expect_output("following changes")
         self.assertEqual(contents(target), contents(source))
         source.delete("hash")
         source.persist("large")
-        connect(self.node.port, db=5).sadd("set", "m")
-        wait_until("the changes", lambda: "db5" in target.info("keyspace") and is_equal())
+        client_of(self.node, db=5).sadd("set", "m")
+        wait_for("the changes", lambda: "db5" in target.info("keyspace") and is_equal())
 
         process.kill()
-        process.wait()
         source.rename("zset", "moved")
-        output = sandbox.run(*mirror, "--once")
+        output = self.run_mirror("--once", url)
         self.assertNotIn("copying", output)
         self.assertEqual(contents(target), contents(source))
         source.set("refused", 1)
         target.config_set("min-replicas-to-write", 1)
-        self.assertIn("min-replicas-to-write 0", sandbox.run(*mirror, status=1))
+        self.assertIn("min-replicas-to-write 0", self.run_mirror(url, status=1))
         target.config_set("min-replicas-to-write", 0)
 
-        process = sandbox.start("mirror.log", *mirror)
-        wait_until("the refused key", is_equal)
-        server.kill()
-        server.wait()
-        sandbox.start_redis(settings, port)
-        wait_until("the second copy", lambda: "following changes" in sandbox.log("mirror.log"))
-        target = connect(port, **tls)
+        process = self.start_mirror(url)
+        wait_for("the refused key", is_equal)
+        server.process.kill()
+        server = self.redis(*settings, port=port)
+        process.expect_output("following changes")
+        target = client_of(server, **tls)
         self.assertEqual(contents(target), contents(source))
         source.flushall()
-        wait_until("the flush", lambda: not target.info("keyspace"))
-        self.assertNotIn("s3cr", sandbox.log("mirror.log"))
+        wait_for("the flush", lambda: not target.info("keyspace"))
+        self.assertNotIn("s3cr", process.output)
 
     def test_failovers_of_the_target(self) -> None:
-        def settings(port: int) -> str:
-            return f"--port {port} --repl-diskless-sync-delay 0 --dbfilename {port}.rdb"
-
-        (_, port), (server, other_port) = (self.sandbox.start_redis(settings) for _ in range(2))
-        first, second = connect(port), connect(other_port)
-        self.node.control("keyspace", "set", "", "changes=24h")
+        primary, server = self.redis(), self.redis()
+        first, second = client_of(primary), client_of(server)
+        self.node.martletctl("keyspace", "set", "", "changes=24h")
 
         def attach(replica: Any, primary_port: int) -> None:
             replica.execute_command("REPLICAOF", HOST, primary_port)
-            wait_until("the replica", lambda: replica.info()["master_link_status"] == "up")
+            wait_for("the replica", lambda: replica.info()["master_link_status"] == "up")
 
         def expect(target: Any, value: bytes) -> None:
-            call(self.node.client, "SET", "k", value)
-            wait_until("the write", lambda: target.get("k") == value)
+            call(client_of(self.node), "SET", "k", value)
+            wait_for("the write", lambda: target.get("k") == value)
 
-        attach(second, port)
-        replica_url = f"redis://{HOST}:{other_port}"
-        self.assertIn("is a replica", self.sandbox.run(*self.mirror, replica_url, status=1))
-        self.sandbox.start("mirror.log", *self.mirror, f"redis://{HOST}:{port}")
+        attach(second, primary.port)
+        self.assertIn("is a replica", self.run_mirror(server.url, status=1))
+        self.start_mirror(primary.url)
         expect(second, b"1")
         second.execute_command("REPLICAOF", "NO", "ONE")
-        attach(first, other_port)
+        attach(first, server.port)
         expect(second, b"2")
         expect(first, b"3")
-        server.kill()
+        server.process.kill()
         first.execute_command("REPLICAOF", "NO", "ONE")
         expect(first, b"4")
 
     def test_once_ends_while_fields_expire(self) -> None:
-        _, port = self.sandbox.start_redis(lambda port: f"--port {port}")
-        self.node.control("keyspace", "set", "", "changes=24h")
-        self.node.client.hset("hash", mapping=dict.fromkeys([*range(10_000), "lasting"], "v"))
+        server = self.redis()
+        self.node.martletctl("keyspace", "set", "", "changes=24h")
+        client_of(self.node).hset("hash", mapping=dict.fromkeys([*range(10_000), "lasting"], "v"))
         # For two minutes, a field expires in less time than reading the hash takes.
-        start_ms = 1000 * self.node.client.time()[0]
-        pipeline = self.node.client.pipeline(transaction=False)
+        start_ms = 1000 * client_of(self.node).time()[0]
+        pipeline = client_of(self.node).pipeline(transaction=False)
         for number in range(2400):
             time_ms = start_ms + 50 * number
             pipeline.execute_command("HPEXPIREAT", "hash", time_ms, "FIELDS", 1, number)
             if number % 100 == 99:
                 # A busy node may reject some of them.
                 pipeline.execute(raise_on_error=False)
-        url = f"redis://{HOST}:{port}"
-        self.sandbox.run(*self.mirror, "--once", "--whole-max", "4096", url, status=3)
-        self.assertEqual(call(self.node.client, "HGET", "hash", 2399), b"v")
-        self.assertEqual(connect(port).hget("hash", "lasting"), b"v")
+        self.run_mirror("--once", "--whole-max", "4096", server.url, status=3)
+        self.assertEqual(call(client_of(self.node), "HGET", "hash", 2399), b"v")
+        self.assertEqual(client_of(server).hget("hash", "lasting"), b"v")
 
     def test_one_keyspace_to_a_redis_cluster(self) -> None:
-        def settings(port: int) -> str:
-            return (
-                f"--port {port} --cluster-enabled yes --cluster-port {reserve_port()} "
-                f"--cluster-config-file nodes-{port}.conf"
-            )
-
-        servers, ports = zip(*(self.sandbox.start_redis(settings) for _ in range(2)))
-        first, second = (connect(port) for port in ports)
+        options = ["--cluster-enabled", "yes", "--cluster-port"]
+        servers = [self.redis(*options, reserve_port()) for _ in range(2)]
+        first, second = map(client_of, servers)
         first.execute_command("CLUSTER ADDSLOTSRANGE", 0, 8191)
         second.execute_command("CLUSTER ADDSLOTSRANGE", 8192, 16383)
         bus = second.config_get("cluster-port")["cluster-port"]
-        first.execute_command("CLUSTER MEET", HOST, ports[1], bus)
-        wait_until(
+        first.execute_command("CLUSTER MEET", HOST, servers[1].port, bus)
+        wait_for(
             "a Redis Cluster",
             lambda: all(one.cluster("INFO")["cluster_state"] == "ok" for one in (first, second)),
         )
         first.mset({"user:{b}stale": 1, "other{b}": 1})
-        self.node.control("keyspace", "set", "user:", "changes=24h")
+        self.node.martletctl("keyspace", "set", "user:", "changes=24h")
         expected = {key for _, key in write(self.node, "user:", 20)}
         write(self.node, "unjournaled:", 3)
-        url = f"redis://{HOST}:{ports[0]}"
+        url = servers[0].url
         first.execute_command("CLUSTER", "SETSLOT", 0, "MIGRATING", second.cluster("MYID"))
-        waiting = self.sandbox.start("mirror.log", *self.mirror, url)
-        wait_until("a retry", lambda: "is migrating slots" in self.sandbox.log("mirror.log"))
+        waiting = self.start_mirror(url)
+        waiting.expect_output("is migrating slots")
         waiting.kill()
-        waiting.wait()
         first.execute_command("CLUSTER", "SETSLOT", 0, "STABLE")
-        self.sandbox.run(*self.mirror, "--once", url)
+        self.run_mirror("--once", url)
         self.assertEqual({*first.keys(), *second.keys()}, expected | {b"other{b}"})
 
         # The second run copies nothing.
-        call(self.node.client, "HSETEX", "user:h", "EX", 9000, "FIELDS", 1, "f", "v")
+        call(client_of(self.node), "HSETEX", "user:h", "EX", 9000, "FIELDS", 1, "f", "v")
         for _ in range(2):
-            self.assertIn("their TTLs", self.sandbox.run(*self.mirror, "--once", url, status=3))
+            self.assertIn("their TTLs", self.run_mirror("--once", url, status=3))
         # The URL's server fails, and the other one takes its slots.
         gone = first.cluster("MYID")
-        servers[0].kill()
+        servers[0].process.kill()
         second.execute_command("CLUSTER", "FORGET", gone)
         second.execute_command("CLUSTER ADDSLOTSRANGE", 0, 8191)
-        wait_until("the slots", lambda: second.cluster("INFO")["cluster_state"] == "ok")
-        self.sandbox.run(*self.mirror, "--once", url, status=3)
+        wait_for("the slots", lambda: second.cluster("INFO")["cluster_state"] == "ok")
+        self.run_mirror("--once", url, status=3)
         self.assertEqual({*second.keys()}, expected | {b"user:h"})
-        own = f"redis://{HOST}:{self.node.port}"
-        self.assertIn("is a node of the cluster", self.sandbox.run(*self.mirror, own, status=1))
+        own = f"redis://{self.node.address}"
+        self.assertIn("is a node of the cluster", self.run_mirror(own, status=1))
 
 
 if __name__ == "__main__":
-    unittest.main()
+    suites.main("tools/check-changes")

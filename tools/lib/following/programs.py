@@ -1,83 +1,21 @@
-"""Redis servers and followers on loopback, and a comparison that does not use martlet-dump."""
+"""Followers, and a comparison of servers that does not use martlet-dump."""
 
 import json
 import os
-import subprocess
 from collections.abc import Iterator, Sequence
-from contextlib import ExitStack, closing
-from pathlib import Path
 from typing import Any
 
-from ports import reserve_port
-from releases.nodes import (
-    HOST,
-    WAIT_SECONDS_MAX,
-    Connection,
-    Failure,
-    ReplyError,
-    environment,
-    wait_for,
-)
-
-Word = bytes | str | int
-Process = subprocess.Popen[bytes]
-
-
-def spawn(stack: ExitStack, line: Sequence[object], log: Path, **variables: str) -> Process:
-    """Starts a program that is killed when the stack closes."""
-    with log.open("ab") as output:
-        process = subprocess.Popen(
-            [str(word) for word in line], stdin=subprocess.DEVNULL, stdout=output, stderr=output,
-            cwd=log.parent, env=environment() | variables)
-    stack.callback(kill, process)
-    return process
-
-
-def kill(process: Process) -> None:
-    process.kill()
-    process.wait()
-
-
-class Redis:
-    def __init__(self, stack: ExitStack, folder: Path, program: str, *options: object) -> None:
-        self.port = reserve_port()
-        self.address = f"{HOST}:{self.port}"
-        self.url = f"redis://{self.address}"
-        folder /= f"redis-{self.port}"
-        folder.mkdir()
-        self.process = spawn(stack, [
-            program, "--bind", HOST, "--port", self.port, "--save", "", "--repl-backlog-size",
-            "64mb", "--repl-diskless-sync-delay", 0, *options], folder / "log")
-        wait_for("Redis", lambda: self.call("PING"))
-
-    def call(self, *words: Word) -> Any:
-        with closing(Connection(self.port)) as connection:
-            return connection.call(*words)
-
-    def run(self, script: str) -> None:
-        """Runs commands that are separated by semicolons or lines, on one connection."""
-        with closing(Connection(self.port)) as connection:
-            for command in script.replace("\n", ";").split(";"):
-                if command.strip():
-                    connection.call(*command.split())
-
-    def secretly(self, *words: Word) -> None:
-        """Writes without replicating, which makes the source differ from its followers."""
-        self.call("EVAL", "redis.set_repl(redis.REPL_NONE) redis.call(unpack(ARGV))", 0, *words)
-
-    def info(self, name: str) -> str:
-        lines = self.call("INFO", "everything").decode().splitlines()
-        return str(dict(line.split(":", 1) for line in lines if ":" in line).get(name, ""))
-
-    def setting(self, name: str) -> str:
-        return str(self.call("CONFIG", "GET", name)[1].decode())
+from harness.checks import ReplyError
+from harness.ports import HOST
+from harness.programs import Process
+from harness.resp import Connection, Server, Word
 
 
 def call_cluster(port: int, *words: Word) -> Any:
     """Follows the redirections of a Redis Cluster."""
     is_asking = False
     for _ in range(10):
-        with closing(Connection(port)) as connection:
+        with Connection((HOST, port)) as connection:
             try:
                 if is_asking:
                     connection.call("ASKING")
@@ -89,16 +27,8 @@ def call_cluster(port: int, *words: Word) -> Any:
     raise ReplyError("TRYAGAIN too many redirections")
 
 
-class Follower:
+class Follower(Process):
     """One run of `martlet-dump follow --json`."""
-
-    def __init__(self, stack: ExitStack, line: Sequence[object], log: Path) -> None:
-        self.log = log
-        self.process = spawn(stack, [*line, "--json"], log)
-
-    @property
-    def output(self) -> str:
-        return self.log.read_text(errors="replace")
 
     @property
     def reports(self) -> list[dict[str, Any]]:
@@ -108,22 +38,6 @@ class Follower:
     @property
     def is_lagging(self) -> bool:
         return any(each["lag_ms"] is None or each["lag_ms"] > 1000 for each in self.reports[-3:])
-
-    def wait_for(self, what: str, condition: Any) -> None:
-        def holds() -> bool:
-            if self.process.poll() is not None:
-                raise Failure(f"the follower has exited: {self.output[-2000:]}")
-            return bool(condition())
-
-        try:
-            wait_for(what, holds)
-        except Failure as error:
-            raise Failure(f"{error}\n{self.output[-2000:]}") from None
-
-    def wait_for_exit(self, status: int) -> str:
-        if self.process.wait(WAIT_SECONDS_MAX) != status:
-            raise Failure(f"the follower exited with {self.process.returncode}: {self.output}")
-        return self.output
 
 
 def keys(connection: Connection) -> Iterator[bytes]:
@@ -156,10 +70,10 @@ def value(connection: Connection, key: bytes) -> object:
     return dict(zip(items[::2], items[1::2]))
 
 
-def contents(port: int, databases: Sequence[int] = (0,)) -> dict[tuple[int, bytes], object]:
+def contents(server: Server, databases: Sequence[int] = (0,)) -> dict[tuple[int, bytes], object]:
     """Every key's value, and whether it has a TTL."""
     found: dict[tuple[int, bytes], object] = {}
-    with closing(Connection(port)) as connection:
+    with server.connect() as connection:
         for database in databases:
             connection.call("SELECT", database)
             for key in list(keys(connection)):

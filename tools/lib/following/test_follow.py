@@ -13,32 +13,26 @@ import time
 import unittest
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
-from contextlib import ExitStack, closing
 from functools import partial
 from pathlib import Path
 
+from harness import suites
+from harness.checks import ReplyError
+from harness.nodes import SMALL, Node, Nodes, wait_until_settled
+from harness.ports import HOST, reserve_port
+from harness.programs import Process, run
+from harness.redis_server import Redis
+from harness.waiting import TIMEOUT_SECONDS, wait_for
 from manual.examples import matches, steps
-from ports import reserve_port
-from releases.nodes import (
-    HOST,
-    WAIT_SECONDS_MAX,
-    Connection,
-    Node,
-    Nodes,
-    ReplyError,
-    form_cluster,
-    run,
-    wait_for,
-)
 
-from .programs import Follower, Redis, call_cluster, contents, kill, source_program, spawn
+from .programs import Follower, call_cluster, contents, source_program
 
 BINARIES = Path(os.environ["BINARIES"])
 DUMP = BINARIES / "martlet-dump"
 JOB = Path(__file__).with_name("job.rb")
 MANUAL = Path(__file__).parents[3] / "docs/migration.md"
 # An overloaded machine must not make a cut-over give up.
-PATIENCE = ["--pause-max", WAIT_SECONDS_MAX]
+PATIENCE = ["--pause-max", TIMEOUT_SECONDS]
 soak_only = unittest.skipUnless("SOURCES" in os.environ, "needs --soak")
 
 ALL_TYPES = """
@@ -65,27 +59,25 @@ class Migrating(unittest.TestCase):
 
     def setUp(self) -> None:
         self.folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.stack = self.enterContext(ExitStack())
         self.spool = self.folder / "spool"
-        self.numbers = itertools.count(1)
         self.is_over = threading.Event()
 
     def redis(self, *options: object) -> Redis:
-        return Redis(self.stack, self.folder, self.program, *options)
+        return self.enterContext(Redis(self.folder, *options, program=self.program))
 
     def cluster(self, count: int = 1, **settings: object) -> Node:
-        group = self.stack.enter_context(Nodes(self.folder))
-        self.nodes = [group.add(f"node{number}") for number in range(count)]
-        self.settings = {"shards": 2 if count == 1 else 1}
-        self.settings |= {name.replace("_", "-"): each for name, each in settings.items()}
-        form_cluster(self.nodes, BINARIES, self.settings)
-        wait_for("moves to end", lambda: not self.nodes[0].get("/v1/transfers")["moving"])
+        settings = SMALL | {"shards": 2 if count == 1 else 1} | settings
+        self.nodes = self.enterContext(Nodes(self.folder, BINARIES, settings)).cluster(count)
+        wait_until_settled(self.nodes)
         return self.nodes[0]
+
+    def spawn(self, line: list[object], log: str, **variables: str) -> Process:
+        return self.enterContext(Process(line, self.folder / log, variables))
 
     def follow(self, url: str, *options: object) -> Follower:
         line = [DUMP, "follow", "--node", self.nodes[0].address, "--spool", self.spool, *options]
-        log = self.folder / f"{next(self.numbers)}.log"
-        self.follower = Follower(self.stack, [*line, url], log)
+        log = self.folder / "follower"
+        self.follower = self.enterContext(Follower([*line, url, "--json"], log))
         return self.follower
 
     def tool(self, name: str, *options: object, status: int = 0) -> str:
@@ -96,12 +88,12 @@ class Migrating(unittest.TestCase):
         # The first mark may be anywhere in the snapshot. The second follows it.
         for _ in range(2):
             mark = call_cluster(source.port, "INCR", "mark")
-            self.follower.wait_for(
+            self.follower.expect(
                 "the follower", lambda n=mark: int(reader.call("GET", "mark") or 0) == n)
 
     def cut_over(self, *options: object) -> str:
         output = self.tool("cutover", *PATIENCE, *options)
-        self.follower.wait_for_exit(0)
+        self.follower.expect_exit(0)
         return output
 
     def mirror(self, source: Redis, *options: object, status: int = 0) -> str:
@@ -114,10 +106,9 @@ class Migrating(unittest.TestCase):
 
     def refuse_cutover_while_written(self, source: Redis) -> None:
         line = [DUMP, "cutover", "--spool", self.spool, "--no-fence", *PATIENCE]
-        cutover = spawn(self.stack, line, self.folder / "cutover")
+        cutover = self.spawn(line, "cutover")
         wait_for("the cut-over", lambda: source.call("INCR", "late") and cutover.poll() is not None)
-        self.assertEqual(cutover.returncode, 1)
-        self.assertIn("is still being written", (self.folder / "cutover").read_text())
+        self.assertIn("is still being written", cutover.expect_exit(1))
         with self.assertRaisesRegex(ReplyError, "READONLY"):
             self.nodes[0].call("SET", "k", "v")
 
@@ -141,8 +132,8 @@ class Migrating(unittest.TestCase):
                     break
             raise AssertionError("the source has never refused a write")
 
-        pool = self.stack.enter_context(ThreadPoolExecutor(1))
-        self.stack.callback(self.is_over.set)
+        pool = self.enterContext(ThreadPoolExecutor(1))
+        self.addCleanup(self.is_over.set)
         return pool.submit(work)
 
 
@@ -152,9 +143,9 @@ class EverySource(Migrating):
     def test_sidekiq_jobs_run_once_through_crashes(self) -> None:
         source, node = self.redis(), self.cluster(3)
 
-        def sidekiq(url: str) -> subprocess.Popen[bytes]:
+        def sidekiq(url: str) -> Process:
             line = ["sidekiq", "--require", JOB, "--concurrency", 2]
-            return spawn(self.stack, line, self.folder / "worker", REDIS_URL=url, RUBYOPT="-W0")
+            return self.spawn(line, "worker", REDIS_URL=url, RUBYOPT="-W0")
 
         def increment(number: int) -> None:
             source.call("EVAL", "redis.call('INCR', KEYS[1]) redis.call('RPUSH', KEYS[2], ARGV[1])",
@@ -162,18 +153,18 @@ class EverySource(Migrating):
 
         worker = sidekiq(source.url)
         line = ["ruby", "-W0", "-r", JOB, "-e", "puts enqueue_until_refused"]
-        producer = spawn(self.stack, line, self.folder / "producer", REDIS_URL=source.url)
+        producer = self.spawn(line, "producer", REDIS_URL=source.url)
         increments = self.write_until_refused(increment)
         wait_for("jobs to run", lambda: source.call("HLEN", "runs") > 10)
         for _ in range(3):
             self.follow(source.url)
             self.catch_up(source)
-            kill(self.follower.process)
+            self.follower.kill()
         self.follow(source.url)
         self.catch_up(source)
         node.kill()
         self.catch_up(source, self.nodes[1])
-        node.start(BINARIES, self.settings)
+        node.start()
         self.assertIn("no difference", self.tool("verify"))
 
         source.secretly("INCRBY", "counter", 1000)
@@ -182,19 +173,18 @@ class EverySource(Migrating):
         source.secretly("DECRBY", "counter", 1000)
 
         worker.terminate()
-        worker.wait(WAIT_SECONDS_MAX)
+        worker.wait(TIMEOUT_SECONDS)
         wait_for("a backlog", lambda: source.call("LLEN", "queue:default") > 10)
         self.assertIn(f"min-replicas-to-write to 1000000 on {source.address}", self.cut_over())
         self.assertIn("no difference", self.tool("verify"))
-        self.assertEqual(source.info("sync_full"), "1")
-        count = increments.result(WAIT_SECONDS_MAX)
+        self.assertEqual(source.field("sync_full"), "1")
+        count = increments.result(TIMEOUT_SECONDS)
         self.assertEqual(int(node.call("GET", "counter")), count)
         for start in range(8):
             logged = node.call("LRANGE", f"log:{start}", 0, -1)
             self.assertEqual(list(map(int, logged)), list(range(start, count, 8)))
 
-        self.assertEqual(producer.wait(WAIT_SECONDS_MAX), 0)
-        jobs = int((self.folder / "producer").read_text().split()[-1])
+        jobs = int(producer.expect_exit(0).split()[-1])
         self.assertLess(node.call("HLEN", "runs"), jobs)
         worker = sidekiq(f"redis://{node.address}")
         wait_for("the jobs", lambda: int(node.call("GET", "done")) >= jobs)
@@ -203,7 +193,7 @@ class EverySource(Migrating):
 
     def test_all_types_arrive_in_the_snapshot_and_in_the_stream(self) -> None:
         source, node = self.redis(), self.cluster(value_max="64kb")
-        version = [int(part) for part in source.info("redis_version").split(".")]
+        version = [int(part) for part in source.field("redis_version").split(".")]
         has_field_ttls = source.call("COMMAND", "INFO", "hexpire") != [None]
 
         def fill(prefix: str) -> None:
@@ -224,7 +214,7 @@ class EverySource(Migrating):
         source.run("SELECT 5; SET flushed v; FLUSHDB; SET kept v")
         self.catch_up(source)
         databases = [0, 3, 5, 15]
-        self.assertEqual(contents(node.port, databases), contents(source.port, databases))
+        self.assertEqual(contents(node, databases), contents(source, databases))
         self.assertIn("no difference", self.tool("verify"))
         for prefix in ["old", "new"] if version >= [7] else []:
             self.assertEqual(node.call("FCALL", prefix, 0), 7)
@@ -243,7 +233,7 @@ class EverySource(Migrating):
         source.run("FLUSHALL; SET after v")
         self.catch_up(source)
         self.cut_over()
-        self.assertEqual(contents(node.port, databases), contents(source.port, databases))
+        self.assertEqual(contents(node, databases), contents(source, databases))
 
     def test_a_source_that_refuses_replicas(self) -> None:
         source, node = self.redis("--notify-keyspace-events", "EA"), self.cluster()
@@ -253,12 +243,12 @@ class EverySource(Migrating):
         self.follow(source.url, "--exclude", "private")
         self.catch_up(source)
         source.run(ALL_TYPES.replace("@", "new") + "SELECT 5; SET flushed v")
-        self.follower.wait_for("a new key", lambda: "db5" in node.info())
+        self.follower.expect("a new key", lambda: "db5" in node.info())
         # A flush names no key.
         source.run("SELECT 5; FLUSHDB")
-        self.follower.wait_for("the flush", lambda: "db5" not in node.info())
+        self.follower.expect("the flush", lambda: "db5" not in node.info())
         source.run("MULTI; CLIENT KILL TYPE pubsub; SET unheard v; EXEC")
-        self.follower.wait_for("a new pass", lambda: node.call("GET", "unheard"))
+        self.follower.expect("a new pass", lambda: node.call("GET", "unheard"))
         self.assertIn("no difference", self.tool("verify"))
         self.assertIn("--no-fence", self.tool("cutover", status=1))
         self.refuse_cutover_while_written(source)
@@ -269,15 +259,15 @@ class EverySource(Migrating):
         if has_functions:
             source.call("FUNCTION", "LOAD", LIBRARY.replace("@", "late"))
         self.assertIn("no difference is left", self.tool("cutover", "--no-fence"))
-        self.follower.wait_for_exit(0)
+        self.follower.expect_exit(0)
         source.call("DEL", "private")
         databases = [0, 3, 5, 15]
-        self.assertEqual(contents(node.port, databases), contents(source.port, databases))
+        self.assertEqual(contents(node, databases), contents(source, databases))
         if has_functions:
             self.assertEqual(node.call("FCALL", "late", 0), 7)
 
 
-class Following(Migrating):
+class Mirroring(Migrating):
     def test_a_source_near_its_maxmemory_evicts_nothing(self) -> None:
         source, node = self.redis("--maxmemory-policy", "allkeys-lru"), self.cluster()
         for number in range(24):
@@ -288,10 +278,10 @@ class Following(Migrating):
         source.run("XGROUP CREATE stream g 0; XREADGROUP GROUP g one COUNT 3 STREAMS stream >")
         self.follow(source.url)
         self.catch_up(source)
-        source.call("CONFIG", "SET", "maxmemory", int(source.info("used_memory")) + (3 << 20))
+        source.call("CONFIG", "SET", "maxmemory", int(source.field("used_memory")) + (3 << 20))
         source.secretly("HSET", "hash", 7, "other")
         self.assertEqual(self.differences(), [(0, "hash")])
-        self.assertEqual(source.info("evicted_keys"), "0")
+        self.assertEqual(source.field("evicted_keys"), "0")
         source.call("HSET", "hash", 7, "same")
         self.refuse_cutover_while_written(source)
         self.cut_over()
@@ -302,7 +292,7 @@ class Following(Migrating):
         # A replication backlog counts towards maxmemory, and any writes fill it.
         source.call("CONFIG", "SET", "repl-backlog-size", "64kb")
         self.mirror(source, "--match", "value:*")
-        self.assertEqual(source.info("evicted_keys"), "0")
+        self.assertEqual(source.field("evicted_keys"), "0")
 
     def test_a_mirror_harms_no_source_after_a_failed_cutover(self) -> None:
         source, node = self.redis("--maxmemory-policy", "allkeys-lru"), self.cluster()
@@ -311,17 +301,17 @@ class Following(Migrating):
         source.call("SET", "private", "only")
         self.follow(source.url)
         self.catch_up(source)
-        kill(self.follower.process)
+        self.follower.kill()
         self.assertIn("size bounds", self.tool("cutover", status=1))
         node.call("DFOLLOW", "STOP")
         self.assertIn("has not been cut over", self.mirror(source, status=1))
 
-        source.call("CONFIG", "SET", "maxmemory", int(source.info("used_memory")) + (1 << 20))
+        source.call("CONFIG", "SET", "maxmemory", int(source.field("used_memory")) + (1 << 20))
         for number in range(50):
             wait_for("writes", partial(node.call, "SET", number, os.urandom(40_000)))
         output = self.mirror(source, "--force", "--exclude", "private", status=1)
         self.assertIn("would evict", output)
-        self.assertEqual(source.info("evicted_keys"), "0")
+        self.assertEqual(source.field("evicted_keys"), "0")
 
     def test_a_mirror_spares_what_was_not_copied(self) -> None:
         source, node = self.redis(), self.cluster(value_max="64kb")
@@ -343,7 +333,7 @@ class Following(Migrating):
         (self.folder / "mirror.json").unlink()
         source.run("SETRANGE skipped 100000 x; SET stale v; SELECT 2; SET elsewhere v")
         self.assertRegex(self.mirror(source, status=3), "(?s)'elsewhere'.*'skipped'")
-        self.assertEqual((source.call("EXISTS", "skipped", "stale"), source.info("db2")[:6]),
+        self.assertEqual((source.call("EXISTS", "skipped", "stale"), source.field("db2")[:6]),
                          (1, "keys=1"))
         self.mirror(source, "--force", "--exclude", "big")
         self.assertEqual(sorted(source.call("KEYS", "*")), [b"a", b"big", b"mark", b"private:1"])
@@ -361,34 +351,35 @@ class Following(Migrating):
         self.assertGreater(len(steps(text)), 6)
         for command, expected in steps(text):
             name, *words = shlex.split(command)
-            program = DUMP if name == DUMP.name else Path(name)
+            program = DUMP if name == DUMP.name else name
             if words[0] == "follow" and "--check" not in words:
-                log = self.folder / "follower"
-                follower = spawn(self.stack, [program, *words], log)
-                wait_for(command, lambda a=expected, b=log: matches(a + "...", b.read_text()))
+                follower = self.spawn([program, *words], "follower")
+                follower.expect(
+                    command, lambda a=expected, b=follower: matches(a + "...", b.output))
                 continue
             patience = PATIENCE if words[0] == "cutover" else []
             output = run(program, *words, *patience, status=3 if "--check" in words else 0)
             self.assertTrue(matches(expected, output), f"{command}\n{output}")
-        self.assertEqual(follower.wait(WAIT_SECONDS_MAX), 0)
+        follower.expect_exit(0)
 
         node.call("SET", "a", "after the cut-over")
         node.call("DEL", "b")
         enable, mirror = re.findall(r"^    (martlet.* (?:changes=|mirror ).*)", MANUAL.read_text(),
                                     re.MULTILINE)
-        run(BINARIES / "martletctl", "--admin", f"{HOST}:{node.admin_port}",
-            *shlex.split(enable)[1:])
+        node.martletctl(*shlex.split(enable)[1:])
         for place, actual in places.items():
             mirror = mirror.replace(place, actual)
         run(DUMP, *shlex.split(mirror)[1:], "--once", "--state", self.folder / "mirror.json")
         self.assertEqual(source.call("MGET", "a", "b"), [b"after the cut-over", None])
 
+
+class Following(Migrating):
     def test_the_cluster_has_one_writer_and_no_expiry(self) -> None:
         source, node = self.redis("--enable-debug-command", "yes"), self.cluster()
         node.call("SET", "stale", "v")
-        self.assertIn("'stale'", self.follow(source.url).wait_for_exit(1))
+        self.assertIn("'stale'", self.follow(source.url).expect_exit(1))
         node.call("DEL", "stale")
-        blocked = self.stack.enter_context(closing(Connection(node.port)))
+        blocked = self.enterContext(node.connect())
         blocked.socket.sendall(b"BLPOP queue 0\r\n")
         wait_for("a blocked client", lambda: node.info()["blocked_clients"] == "1")
         self.follow(source.url)
@@ -402,7 +393,7 @@ class Following(Migrating):
                 node.call(*command.split())
 
         # The follower lags until the first TTLs have passed.
-        kill(self.follower.process)
+        self.follower.kill()
         source.run("MULTI; SET kept 1 PX 500; INCR kept; PERSIST kept; SET late 1 PX 500; EXEC")
         time.sleep(0.6)
         self.follow(source.url)
@@ -432,13 +423,13 @@ class Following(Migrating):
             each.kill()
         with self.assertRaises(ReplyError):
             node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n")
-        self.nodes[1].start(BINARIES, self.settings)
+        self.nodes[1].start()
         wait_for("a majority", lambda: node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n"))
         self.assertEqual(node.call("GET", "n"), b"2")
 
     def test_it_needs_the_feature_level(self) -> None:
         node = self.cluster(feature_level=3)
-        self.assertIn("feature level 4", self.follow(self.redis().url).wait_for_exit(1))
+        self.assertIn("feature level 4", self.follow(self.redis().url).expect_exit(1))
         for command in [["DFOLLOW", "START", "f"], ["DAPPLY", "f:1", "", "a"]]:
             with self.assertRaisesRegex(ReplyError, "feature level 4"):
                 node.call(*command)
@@ -448,24 +439,24 @@ class Following(Migrating):
         source.run("SET fine v; SETRANGE big 2000000 x; SELECT 20; SET far v")
         report = run(DUMP, "follow", "--check", "--node", node.address, source.url, status=3)
         self.assertRegex(report, "(?s)database 20.*'big'")
-        self.assertRegex(self.follow(source.url).wait_for_exit(1), "(?s)'far'.*'big'")
+        self.assertRegex(self.follow(source.url).expect_exit(1), "(?s)'far'.*'big'")
         self.assertEqual((node.call("DBSIZE"), node.call("DEL", "writable")), (0, 0))
         self.follow(source.url, "--exclude", "big", "--exclude", "far")
         self.catch_up(source)
 
         source.run("INCR n; SET grows v; SETRANGE grows 2000000 x; INCR n")
-        self.assertRegex(self.follower.wait_for_exit(1), "(?s)SETRANGE.*key 'grows'.*DFOLLOW STOP")
+        self.assertRegex(self.follower.expect_exit(1), "(?s)SETRANGE.*key 'grows'.*DFOLLOW STOP")
         self.assertEqual(node.call("GET", "n"), b"1")
         self.follow(source.url, "--exclude", "grow*")
         self.catch_up(source)
         self.assertEqual(node.call("MGET", "n", "grows"), [b"2", None])
 
         source.run("DEL big grows; SELECT 20; FLUSHDB")
-        kill(self.follower.process)
+        self.follower.kill()
         self.follow(source.url, "--resync")
         source.run("SETRANGE grows 2 x; SET mark 100")
         self.catch_up(source)
-        self.assertEqual(contents(node.port), contents(source.port))
+        self.assertEqual(contents(node), contents(source))
 
     def test_what_cannot_be_replayed_is_copied(self) -> None:
         source, node = self.redis(), self.cluster()
@@ -475,7 +466,7 @@ class Following(Migrating):
         self.catch_up(source)
 
         # The follower copies keys as they are at the end, and must skip the commands before that.
-        kill(self.follower.process)
+        self.follower.kill()
         source.run("""
             RPUSH private a b c; RENAME private list; RPUSH list d; LMOVE list other LEFT LEFT
             RPUSH other e; SELECT 1; SET private 1; RENAME private n; FLUSHDB; INCR n; INCR n""")
@@ -483,21 +474,85 @@ class Following(Migrating):
         self.catch_up(source)
         source.run("RPUSH list f; LMOVE list other LEFT LEFT")
         self.catch_up(source)
-        self.assertEqual(contents(node.port, [0, 1]), contents(source.port, [0, 1]))
-        self.assertEqual(source.info("sync_full"), "1")
+        self.assertEqual(contents(node, [0, 1]), contents(source, [0, 1]))
+        self.assertEqual(source.field("sync_full"), "1")
 
         source.run("SWAPDB 0 1; SET mark 100")
         self.catch_up(source)
         self.assertIn("unsupported command SWAPDB", self.follower.output)
-        self.assertEqual(contents(node.port, [0, 1]), contents(source.port, [0, 1]))
+        self.assertEqual(contents(node, [0, 1]), contents(source, [0, 1]))
 
+    def test_the_spool_is_bounded_and_checked(self) -> None:
+        source, node, size_max = self.redis(), self.cluster(), 4 << 20
+        self.follow(source.url, "--spool-max", size_max)
+        self.catch_up(source)
+        node.kill()
+        for number in range(100):
+            source.call("SET", f"key:{number % 5}", os.urandom(100_000))
+            source.call("INCR", "n")
+        self.follower.expect_output("the spool is full")
+        self.assertLessEqual(sum(path.stat().st_size for path in self.spool.iterdir()), size_max)
+        self.follower.kill()
+        node.start()
+        segments = sorted(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
+        intact = segments[1].read_bytes()
+        segments[1].write_bytes(intact[:100] + bytes([intact[100] ^ 1]) + intact[101:])
+        self.assertIn("is damaged", self.follow(source.url).expect_exit(1))
+        segments[1].write_bytes(intact)
+        # A torn write at the end is fetched again.
+        last = max(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
+        last.write_bytes(last.read_bytes()[:-5])
+        self.follow(source.url)
+        self.catch_up(source)
+        self.assertEqual(contents(node), contents(source))
+        self.assertEqual(source.field("sync_full"), "1")
+
+    def test_tls_and_an_acl_user(self) -> None:
+        certificate, key, port = self.folder / "certificate", self.folder / "key", reserve_port()
+        run("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+            "-nodes", "-subj", "/CN=redis", "-addext", f"subjectAltName=IP:{HOST}",
+            "-keyout", key, "-out", certificate)
+        source = self.redis(
+            "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file", key,
+            "--tls-ca-cert-file", certificate)
+        node = self.cluster()
+        own_rules = re.findall(r"ACL SETUSER follower on >\S+ (.*)", MANUAL.read_text())[0]
+        node.call("ACL", "SETUSER", "follower", "on", "nopass", *own_rules.split())
+        source.run(ALL_TYPES.replace("@", "old"))
+        rules = re.findall(r"ACL SETUSER martlet on >\S+ (.*)", MANUAL.read_text())[0]
+        source.run(f"ACL SETUSER martlet on >se@cret {rules}; SET k v")
+        url = f"rediss://martlet:se%40cret@{HOST}:{port}"
+        options = ["--source-cert", certificate, "--source-key", key, "--user", "follower"]
+        output = self.follow(url, *options).expect_exit(1)
+        self.assertIn("certificate", output)
+        options += ["--source-cacert", certificate]
+        output += self.follow(url.replace("se%40", "no"), *options).expect_exit(1)
+        self.assertIn("WRONGPASS", output)
+        output += run(DUMP, "follow", "--check", "--node", self.nodes[0].address, *options, url)
+        self.follow(url, *options)
+        self.catch_up(source)
+        source.run(ALL_TYPES.replace("@", "new") + "SELECT 3; FLUSHDB")
+        source.call("FUNCTION", "LOAD", LIBRARY.replace("@", "new"))
+        self.assertIn("MARTLET_SOURCE_PASSWORD", self.tool("verify", status=1))
+        source.secretly("SET", "k", "other")
+        output += self.tool("verify", url, status=1)
+        self.assertIn("key 'k'", output)
+        source.call("SET", "k", "v")
+        output += self.cut_over(url) + self.follower.output
+        self.assertNotIn("cret", output)
+        self.assertEqual(node.call("ACL", "LOG"), [])
+        for path in self.spool.iterdir():
+            self.assertNotIn(b"cret", path.read_bytes())
+
+
+class Failovers(Migrating):
     def test_a_failed_cutover_is_undone(self) -> None:
         source, node = self.redis("--min-replicas-max-lag", 0), self.cluster()
         self.follow(source.url)
         self.catch_up(source)
         # A replica that refuses its fence makes the cut-over fail after the primary has taken its.
         replica = self.redis("--replicaof", HOST, source.port)
-        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
+        wait_for("the replica", lambda: replica.field("master_link_status") == "up")
         replica.run("ACL SETUSER default -config|set")
         self.assertIn("was undone", self.tool("cutover", *PATIENCE, status=1))
         settings = ["min-replicas-to-write", "min-replicas-max-lag"]
@@ -518,14 +573,14 @@ class Following(Migrating):
     def test_no_cutover_beside_a_promoted_replica(self) -> None:
         source, node = self.redis(), self.cluster()
         replica = self.redis("--replicaof", HOST, source.port)
-        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
-        self.assertIn("--spool-max", self.follow(source.url, "--spool-max", 1).wait_for_exit(1))
+        wait_for("the replica", lambda: replica.field("master_link_status") == "up")
+        self.assertIn("--spool-max", self.follow(source.url, "--spool-max", 1).expect_exit(1))
         self.follow(source.url)
         self.catch_up(source)
         replica.run("REPLICAOF NO ONE; SET k promoted; SET mark 100")
-        wait_for("the replica to leave", lambda: source.info("connected_slaves") == "1")
+        wait_for("the replica to leave", lambda: source.field("connected_slaves") == "1")
         # The next one sees a source without replicas.
-        kill(self.follower.process)
+        self.follower.kill()
         self.follow(source.url)
         self.catch_up(source)
         for name in ["verify", "cutover"]:
@@ -533,10 +588,10 @@ class Following(Migrating):
         replica.run("CONFIG SET requirepass other")
         self.assertIn(f"--assume-stopped {replica.address}", self.tool("cutover", status=1))
         self.tool("verify", "--assume-stopped", replica.address)
-        with closing(Connection(replica.port)) as connection:
+        with replica.connect() as connection:
             connection.call("AUTH", "other")
             connection.call("CONFIG", "SET", "requirepass", "")
-        kill(source.process)
+        source.process.kill()
         self.catch_up(replica)
         self.cut_over()
         self.assertEqual(node.call("GET", "k"), b"promoted")
@@ -544,90 +599,28 @@ class Following(Migrating):
     def test_a_failover_and_a_lost_backlog(self) -> None:
         source, node = self.redis(), self.cluster()
         replica = self.redis("--replicaof", HOST, source.port, "--repl-diskless-sync", "no")
-        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
+        wait_for("the replica", lambda: replica.field("master_link_status") == "up")
         self.follow(source.url)
         source.run("INCR n; SET old v")
         self.catch_up(source)
         # Neither may be ahead of the other.
         source.run("CONFIG SET repl-ping-replica-period 9000; INCR n")
         wait_for("the replica's write", lambda: replica.call("GET", "n") == b"2")
-        kill(source.process)
+        source.process.kill()
         replica.run("REPLICAOF NO ONE; INCR n")
         self.catch_up(replica)
-        self.assertEqual((node.call("GET", "n"), replica.info("sync_full")), (b"3", "0"))
+        self.assertEqual((node.call("GET", "n"), replica.field("sync_full")), (b"3", "0"))
 
-        kill(self.follower.process)
+        self.follower.kill()
         replica.run("CONFIG SET repl-backlog-size 16384; DEL old; INCR n")
         for _ in range(10):
             replica.call("SET", "filler", "x" * 100_000)
         self.follow(source.url)
         self.catch_up(replica)
-        self.assertEqual(replica.info("sync_full"), "1")
-        self.assertEqual(contents(node.port), contents(replica.port))
-        kill(self.follower.process)
-        self.assertIn("does not continue", self.follow(self.redis().url).wait_for_exit(1))
-
-    def test_the_spool_is_bounded_and_checked(self) -> None:
-        source, node, size_max = self.redis(), self.cluster(), 4 << 20
-        self.follow(source.url, "--spool-max", size_max)
-        self.catch_up(source)
-        node.kill()
-        for number in range(100):
-            source.call("SET", f"key:{number % 5}", os.urandom(100_000))
-            source.call("INCR", "n")
-        self.follower.wait_for("a full spool", lambda: "the spool is full" in self.follower.output)
-        self.assertLessEqual(sum(path.stat().st_size for path in self.spool.iterdir()), size_max)
-        kill(self.follower.process)
-        node.start(BINARIES, self.settings)
-        segments = sorted(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
-        intact = segments[1].read_bytes()
-        segments[1].write_bytes(intact[:100] + bytes([intact[100] ^ 1]) + intact[101:])
-        self.assertIn("is damaged", self.follow(source.url).wait_for_exit(1))
-        segments[1].write_bytes(intact)
-        # A torn write at the end is fetched again.
-        last = max(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
-        last.write_bytes(last.read_bytes()[:-5])
-        self.follow(source.url)
-        self.catch_up(source)
-        self.assertEqual(contents(node.port), contents(source.port))
-        self.assertEqual(source.info("sync_full"), "1")
-
-    def test_tls_and_an_acl_user(self) -> None:
-        certificate, key, port = self.folder / "certificate", self.folder / "key", reserve_port()
-        run(Path("openssl"), "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
-            "-nodes", "-subj", "/CN=redis", "-addext", f"subjectAltName=IP:{HOST}",
-            "-keyout", key, "-out", certificate)
-        source = self.redis(
-            "--tls-port", port, "--tls-cert-file", certificate, "--tls-key-file", key,
-            "--tls-ca-cert-file", certificate)
-        node = self.cluster()
-        own_rules = re.findall(r"ACL SETUSER follower on >\S+ (.*)", MANUAL.read_text())[0]
-        node.call("ACL", "SETUSER", "follower", "on", "nopass", *own_rules.split())
-        source.run(ALL_TYPES.replace("@", "old"))
-        rules = re.findall(r"ACL SETUSER martlet on >\S+ (.*)", MANUAL.read_text())[0]
-        source.run(f"ACL SETUSER martlet on >se@cret {rules}; SET k v")
-        url = f"rediss://martlet:se%40cret@{HOST}:{port}"
-        options = ["--source-cert", certificate, "--source-key", key, "--user", "follower"]
-        output = self.follow(url, *options).wait_for_exit(1)
-        self.assertIn("certificate", output)
-        options += ["--source-cacert", certificate]
-        output += self.follow(url.replace("se%40", "no"), *options).wait_for_exit(1)
-        self.assertIn("WRONGPASS", output)
-        output += run(DUMP, "follow", "--check", "--node", self.nodes[0].address, *options, url)
-        self.follow(url, *options)
-        self.catch_up(source)
-        source.run(ALL_TYPES.replace("@", "new") + "SELECT 3; FLUSHDB")
-        source.call("FUNCTION", "LOAD", LIBRARY.replace("@", "new"))
-        self.assertIn("MARTLET_SOURCE_PASSWORD", self.tool("verify", status=1))
-        source.secretly("SET", "k", "other")
-        output += self.tool("verify", url, status=1)
-        self.assertIn("key 'k'", output)
-        source.call("SET", "k", "v")
-        output += self.cut_over(url) + self.follower.output
-        self.assertNotIn("cret", output)
-        self.assertEqual(node.call("ACL", "LOG"), [])
-        for path in self.spool.iterdir():
-            self.assertNotIn(b"cret", path.read_bytes())
+        self.assertEqual(replica.field("sync_full"), "1")
+        self.assertEqual(contents(node), contents(replica))
+        self.follower.kill()
+        self.assertIn("does not continue", self.follow(self.redis().url).expect_exit(1))
 
 
 @soak_only
@@ -670,18 +663,18 @@ class NewSource(Migrating):
                 for each in [first, second]))
 
         # There and back, so that the follower sees no other slot map.
-        kill(self.follower.process)
+        self.follower.kill()
         move(first, second, 1)
         second.call("DEL", "{b}1")
         move(second, first, 2)
         self.follow(first.url)
-        self.follower.wait_for("a report", lambda: self.follower.reports)
+        self.follower.expect("a report", lambda: self.follower.reports)
         self.assertIn("no difference", self.tool("verify"))
         move(first, second, 3)
-        self.follower.wait_for("the new slots", lambda: "slot map" in self.follower.output)
+        self.follower.expect_output("slot map")
         self.assertIn("no difference", self.tool("verify"))
         self.cut_over()
-        self.assertEqual(contents(node.port), contents(first.port) | contents(second.port))
+        self.assertEqual(contents(node), contents(first) | contents(second))
 
 
 @soak_only
@@ -705,8 +698,8 @@ class Redis8(EverySource, NewSource):
             XADD x * f 3; INCREX n BYINT 1 EX 9000""")
         self.assertIn("no difference", self.tool("verify"))
         self.cut_over()
-        self.assertEqual(contents(node.port), contents(source.port))
-        self.assertEqual(source.info("sync_full"), "1")
+        self.assertEqual(contents(node), contents(source))
+        self.assertEqual(source.field("sync_full"), "1")
 
     def test_a_module_command_stops_it(self) -> None:
         source, _ = self.redis(), self.cluster()
@@ -714,7 +707,7 @@ class Redis8(EverySource, NewSource):
         self.follow(source.url)
         self.catch_up(source)
         source.run("VADD vectors VALUES 2 1 0 first")
-        output = self.follower.wait_for_exit(1)
+        output = self.follower.expect_exit(1)
         self.assertRegex(output, "(?s)module vectorset.*VADD, key 'vectors'")
         self.follow(source.url, "--exclude", "vectors")
         self.catch_up(source)
@@ -739,10 +732,10 @@ class Slow(Migrating):
             self.redis("--cluster-enabled", "yes", "--cluster-port", reserve_port(),
                        "--cluster-node-timeout", 5000) for _ in range(6)]
         addresses = [server.address for server in servers]
-        run(Path("redis-cli"), "--cluster", "create", *addresses, "--cluster-replicas", 1,
+        run("redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", 1,
             "--cluster-yes")
         wait_for("the replicas", lambda: all(
-            server.info("master_link_status") == "up" for server in servers[3:]))
+            server.field("master_link_status") == "up" for server in servers[3:]))
         node, seed = self.cluster(3), servers[2]
         script = "redis.call('RPUSH', KEYS[1], ARGV[1]) redis.call('INCR', KEYS[2])"
 
@@ -758,38 +751,38 @@ class Slow(Migrating):
                 return
 
         def replica_of(primary: Redis) -> Redis:
-            return next(s for s in servers[3:] if s.info("master_port") == str(primary.port))
+            return next(s for s in servers[3:] if s.field("master_port") == str(primary.port))
 
         writes = self.write_until_refused(enqueue)
         for _ in range(3):
             self.follow(servers[0].url)
             self.catch_up(seed)
-            kill(self.follower.process)
+            self.follower.kill()
         self.follow(servers[0].url)
         self.catch_up(seed)
         heirs = [replica_of(servers[0]), replica_of(servers[1])]
         heirs[1].call("CLUSTER", "FAILOVER")
-        wait_for("the planned failover", lambda: heirs[1].info("role") == "master")
+        wait_for("the planned failover", lambda: heirs[1].field("role") == "master")
         self.nodes[1].kill()
-        kill(servers[0].process)
-        wait_for("the failover", lambda: heirs[0].info("role") == "master" and all(
+        servers[0].process.kill()
+        wait_for("the failover", lambda: heirs[0].field("role") == "master" and all(
             b"cluster_state:ok" in server.call("CLUSTER", "INFO") for server in servers[1:]))
-        self.nodes[1].start(BINARIES, self.settings)
+        self.nodes[1].start()
         self.assertIn("no difference", self.tool("verify"))
 
-        run(Path("redis-cli"), "--cluster", "reshard", seed.address, "--cluster-slots", 200,
+        run("redis-cli", "--cluster", "reshard", seed.address, "--cluster-slots", 200,
             "--cluster-from", heirs[1].call("CLUSTER", "MYID").decode(),
             "--cluster-to", seed.call("CLUSTER", "MYID").decode(), "--cluster-yes")
-        self.follower.wait_for("the new slots", lambda: "slot map" in self.follower.output)
+        self.follower.expect_output("slot map")
         self.assertIn("no difference", self.tool("verify"))
         seed.secretly("SET", "a", "planted")
         self.assertEqual(self.differences(), [(0, "a")])
         seed.call("DEL", "a")
         self.cut_over()
-        writes.result(WAIT_SECONDS_MAX)
-        expected = contents(seed.port) | contents(heirs[0].port) | contents(heirs[1].port)
+        writes.result(TIMEOUT_SECONDS)
+        expected = contents(seed) | contents(heirs[0]) | contents(heirs[1])
         self.assertEqual(len(expected), 41)
-        self.assertEqual(contents(node.port), expected)
+        self.assertEqual(contents(node), expected)
 
     def test_scanning_without_notifications_or_sizes(self) -> None:
         source, node = self.redis(), self.cluster()
@@ -799,28 +792,28 @@ class Slow(Migrating):
         increments = self.write_until_refused(lambda _: source.call("INCR", "counter"))
         self.follow(source.url)
         self.catch_up(source)
-        kill(self.follower.process)
+        self.follower.kill()
         source.run("DEL olds; SREM large 7")
         self.follow(source.url)
-        self.follower.wait_for("the probe", lambda: "not arriving" in self.follower.output)
+        self.follower.expect_output("not arriving")
         self.assertIn("no difference", self.tool("verify"))
         self.cut_over()
-        self.assertEqual(int(node.call("GET", "counter")), increments.result(WAIT_SECONDS_MAX))
-        self.assertEqual(contents(node.port, [0, 3, 15]), contents(source.port, [0, 3, 15]))
-        self.assertEqual(source.info("sync_full"), "0")
+        self.assertEqual(int(node.call("GET", "counter")), increments.result(TIMEOUT_SECONDS))
+        self.assertEqual(contents(node, [0, 3, 15]), contents(source, [0, 3, 15]))
+        self.assertEqual(source.field("sync_full"), "0")
 
     def test_crashes_during_the_snapshot_and_a_large_command(self) -> None:
         source, node = self.redis("--enable-debug-command", "yes"), self.cluster()
         source.call("DEBUG", "POPULATE", 12_000)
         source.call("RPUSH", "list", *(os.urandom(100_000) for _ in range(50)))
         self.follow(source.url)
-        self.follower.wait_for("the first keys", lambda: node.call("DBSIZE") > 0)
-        kill(self.follower.process)
+        self.follower.expect("the first keys", lambda: node.call("DBSIZE") > 0)
+        self.follower.kill()
         self.follow(source.url)
         self.catch_up(source)
         source.call("RPUSH", "list", *range(120_000))
-        self.follower.wait_for("a part", lambda: node.call("LLEN", "list") > 50)
-        kill(self.follower.process)
+        self.follower.expect("a part", lambda: node.call("LLEN", "list") > 50)
+        self.follower.kill()
         self.follow(source.url)
         self.catch_up(source)
         self.assertEqual((node.call("DBSIZE"), node.call("LLEN", "list")), (12_002, 120_050))
@@ -832,22 +825,22 @@ class Slow(Migrating):
         self.catch_up(source)
         # A replica that hangs keeps the cut-over between the fences of the two servers.
         replica = self.redis("--replicaof", HOST, source.port)
-        wait_for("the replica", lambda: replica.info("master_link_status") == "up")
+        wait_for("the replica", lambda: replica.field("master_link_status") == "up")
 
         def interrupt() -> None:
-            self.follower.process.send_signal(signal.SIGSTOP)
+            self.follower.send_signal(signal.SIGSTOP)
             source.call("INCR", "n")
             replica.call("CONFIG", "RESETSTAT")
             line = [DUMP, "cutover", "--spool", self.spool, *PATIENCE]
-            cutover = spawn(self.stack, line, self.folder / "cutover")
+            cutover = self.spawn(line, "cutover")
             wait_for("the replica's settings to be read",
-                     lambda: "calls=2" in replica.info("cmdstat_config|get"))
+                     lambda: "calls=2" in replica.field("cmdstat_config|get"))
             replica.process.send_signal(signal.SIGSTOP)
-            self.follower.process.send_signal(signal.SIGCONT)
+            self.follower.send_signal(signal.SIGCONT)
             wait_for("the fence", lambda: source.setting("min-replicas-to-write") != "0")
             cutover.send_signal(signal.SIGHUP)
             self.assertRaises(subprocess.TimeoutExpired, cutover.wait, 0.5)
-            kill(cutover)
+            cutover.kill()
             replica.process.send_signal(signal.SIGCONT)
 
         interrupt()
@@ -859,4 +852,4 @@ class Slow(Migrating):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    suites.main("tools/check-follow")

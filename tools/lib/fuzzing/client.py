@@ -2,10 +2,14 @@
 
 import itertools
 import random
+import select
 import socket
 import time
 
-from .words import KEYS, Words, encode
+from harness.checks import ReplyError
+from harness.resp import encode, read_reply
+
+from .words import KEYS, Words
 
 # Commands that each pipeline draws from, and those of them that are made anew for it: making one
 # takes longer than carrying it out.
@@ -45,10 +49,10 @@ class Client:
     def learn(self, connection):
         """Gets a context and a dump that are right, to be used and to be changed."""
         key = self.random.choice(KEYS)
-        connection.sendall(encode([b"DGET", key]) + encode([b"DUMP", key]))
+        connection.sendall(encode(b"DGET", key) + encode(b"DUMP", key))
         with connection.makefile("rb") as stream:
-            found = read_reply(stream)
-            dump = read_reply(stream)
+            found = read_answer(stream)
+            dump = read_answer(stream)
         if isinstance(found, list):
             self.words.learn_context(key, found[0])
         if isinstance(dump, bytes) and len(dump) < 100_000:
@@ -66,9 +70,9 @@ class Client:
             if is_damaged:
                 data = self.damage(data)
             # Else it would be queued where a transaction was begun.
-            data += encode([b"DISCARD"])
-            data += b"".join(encode([prefix + b"UNSUBSCRIBE"]) for prefix in (b"", b"P", b"S"))
-            data += encode([b"CLIENT", b"REPLY", b"ON"]) + encode([b"ECHO", end])
+            data += encode(b"DISCARD")
+            data += b"".join(encode(prefix + b"UNSUBSCRIBE") for prefix in (b"", b"P", b"S"))
+            data += encode(b"CLIENT", b"REPLY", b"ON") + encode(b"ECHO", end)
             # What was sent last is there when the node has ended.
             (self.directory / f"sent.{self.index}.{session % 2}").write_bytes(data)
             if is_damaged:
@@ -124,21 +128,14 @@ class Client:
             elif time.monotonic() > deadline:
                 raise SystemExit(f"client {self.index} was not answered for {patience:g} s")
             else:
-                time.sleep(0.0005)
+                select.select([connection], [connection] if rest else [], [], 1)
         connection.setblocking(True)
         connection.settimeout(self.options.patience)
 
 
-def read_reply(stream):
+def read_answer(stream):
     """Errors are answers like others, by their text."""
-    line = stream.readline()
-    if not line.endswith(b"\r\n"):
-        raise EOFError
-    mark, text = line[:1], line[1:-2]
-    if mark == b"$":
-        return None if text == b"-1" else stream.read(int(text) + 2)[:-2]
-    if mark in b"*~>":
-        return [read_reply(stream) for _ in range(int(text))]
-    if mark == b"%":
-        return [read_reply(stream) for _ in range(2 * int(text))]
-    return int(text) if mark == b":" else text.decode(errors="replace")
+    try:
+        return read_reply(stream)
+    except ReplyError as error:
+        return str(error)

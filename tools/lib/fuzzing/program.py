@@ -8,24 +8,23 @@ import random
 import shutil
 import signal
 import socket
-import subprocess
 import sys
 import tempfile
 import time
 from pathlib import Path
 
 from benchmark.proc import memory_bytes
-from benchmark.servers import Programs, StartError, metric, serves, wait_until
+from harness.checks import Failure
+from harness.nodes import Nodes, wait_until_healthy
+from harness.ports import HOST
+from harness.programs import build
+from harness.resp import encode
 
-from .client import Client, read_reply
-from .words import KEYS, Table, encode
+from .client import Client, read_answer
+from .words import KEYS, Table
 
-REPOSITORY = Path(__file__).resolve().parents[3]
 MIB = 1 << 20
-
-
-class Failed(Exception):
-    """The node did not live, or nobody could tell."""
+MEMORY = {"memory": 256 * MIB, "client_memory": 256 * MIB}
 
 
 class Parser(argparse.ArgumentParser):
@@ -76,10 +75,10 @@ def main(arguments):
     options = parse(arguments)
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
-        program = options.program or build()
+        program = options.program or build("martlet") / "martlet"
         with tempfile.TemporaryDirectory(prefix="martlet-fuzz-") as directory:
             return run(options, program.resolve(), Path(directory))
-    except (Failed, StartError, OSError, subprocess.CalledProcessError) as error:
+    except (Failure, OSError) as error:
         print(f"tools/fuzz: {error}", file=sys.stderr)
         return 1
     except KeyboardInterrupt:
@@ -87,31 +86,28 @@ def main(arguments):
         return 1
 
 
-def build():
-    command = ["swift", "build", "-c", "release", "--package-path", str(REPOSITORY)]
-    subprocess.run(command + ["--product", "martlet"], check=True, stdout=sys.stderr)
-    shown = subprocess.run(
-        command + ["--show-bin-path"], check=True, capture_output=True, text=True)
-    return Path(shown.stdout.strip()) / "martlet"
-
-
 def run(options, program, directory):
-    programs = Programs(program.parent, directory)
-    programs.martlet = program
-    node = None
+    settings = {**MEMORY, "value_max": options.value_max, "wal_sync": 1000}
+    with Nodes(directory, program.parent, settings) as group:
+        nodes = [group.add() for _ in range(options.nodes)]
+        for node in nodes:
+            node.program = program
+            node.start(**{} if node is nodes[0] else {"join": nodes[0].peer_address})
+        wait_until_healthy(nodes)
+        return fuzz(Bystander(nodes, options), options, directory)
+
+
+def fuzz(bystander, options, directory):
     try:
-        node = Node(programs, options)
         if options.replay:
-            replay(node, options)
+            replay(bystander, options)
         else:
-            soak(node, options, directory)
+            soak(bystander, options, directory)
         return 0
-    except Failed as error:
+    except Failure as error:
         print(f"tools/fuzz: {error}", file=sys.stderr)
         keep(directory, options)
         return 1
-    finally:
-        programs.stop_all()
 
 
 def keep(directory, options):
@@ -125,17 +121,13 @@ def keep(directory, options):
         file=sys.stderr)
 
 
-class Node:
-    """The node that is tested, and a bystander who wants nothing but short answers from it."""
+class Bystander:
+    """Watches the nodes that are tested, and wants nothing but short answers from the first."""
 
-    def __init__(self, programs, options):
+    def __init__(self, nodes, options):
         self.options = options
-        self.programs = programs
-        self.settings = {"memory": 256 * MIB, "client_memory": 256 * MIB}
-        self.system = programs.start_martlet(
-            "Martlet", options.nodes, value_max=options.value_max, wal_sync=1000,
-            **self.settings)
-        self.address = self.system.addresses[0]
+        self.nodes = nodes
+        self.address = (HOST, nodes[0].port)
         self.connection = None
         self.longest = 0
 
@@ -149,66 +141,68 @@ class Node:
                     self.connection = socket.create_connection(
                         self.address, self.options.patience)
                 asked = time.monotonic()
-                self.connection.sendall(encode(words))
+                self.connection.sendall(encode(*words))
                 with self.connection.makefile("rb") as stream:
-                    reply = read_reply(stream)
+                    reply = read_answer(stream)
                 self.longest = max(self.longest, time.monotonic() - asked)
                 return reply
             except TimeoutError:
                 break
-            except (OSError, EOFError):
+            except OSError:
                 self.connection = None
                 time.sleep(0.01)
-        raise Failed(f"hangs: no answer for {self.options.patience:g} s")
+        raise Failure(f"hangs: no answer for {self.options.patience:g} s")
 
     def check_processes(self):
-        for process in self.system.processes:
+        for process in self.processes:
             if process.poll() is not None:
                 lines = process.log.read_text(errors="replace").strip().splitlines()
                 crash = [index for index, line in enumerate(lines) if "crashed:" in line]
                 start = crash[0] if crash else max(0, len(lines) - 15)
-                raise Failed("\n".join(
+                raise Failure("\n".join(
                     [f"ended with status {process.returncode}:", *lines[start:start + 15]]))
 
     def check(self):
         self.ask(b"PING")
-        for process in self.system.processes:
+        for process in self.processes:
             with contextlib.suppress(FileNotFoundError):
                 now, _ = memory_bytes(process.pid)
-                most = sum(self.settings.values()) + 128 * MIB
+                most = sum(MEMORY.values()) + 128 * MIB
                 if now > most:
-                    raise Failed(f"holds {now // MIB} MiB, and should at most {most // MIB}")
+                    raise Failure(f"holds {now // MIB} MiB, and should at most {most // MIB}")
 
     def check_records(self):
         """What was written can be read by a node that knows nothing but its disk."""
-        for index, process in enumerate(self.system.processes):
-            process.terminate()
-            process.wait(self.options.patience)
-            self.programs.restart(self.system, index)
-        for address, process in zip(self.system.addresses, self.system.processes):
-            wait_until(process, "Martlet", lambda address=address: serves(address))
+        for node in self.nodes:
+            node.stop()
+            node.launch()
+        wait_until_healthy(self.nodes)
         self.connection = None
         for key in KEYS:
             self.ask(b"DGET", key)
-        for admin in self.system.admins:
-            count = metric(admin, "martlet_corrupt_records_total")
+        for node in self.nodes:
+            count = node.metric("martlet_corrupt_records_total")
             if count:
-                raise Failed(f"{count:g} records cannot be read after a restart")
+                raise Failure(f"{count:g} records cannot be read after a restart")
+
+    @property
+    def processes(self):
+        return [node.process for node in self.nodes]
 
     @property
     def memory(self):
-        return max(memory_bytes(process.pid)[0] for process in self.system.processes)
+        return max(memory_bytes(process.pid)[0] for process in self.processes)
 
 
-def soak(node, options, directory):
+def soak(bystander, options, directory):
     print(f"seed {options.seed}", flush=True)
-    table = Table(node.ask(b"COMMAND"), options.without)
+    table = Table(bystander.ask(b"COMMAND"), options.without)
     count = multiprocessing.Value("q", 0)
     started = time.monotonic()
     deadline = started + options.seconds
     clients = []
     for index in range(options.clients):
-        address = node.system.addresses[index % len(node.system.addresses)]
+        address = (HOST, bystander.nodes[index % len(bystander.nodes)].port)
         client = Client(address, table, options, index, count, directory)
         clients.append(multiprocessing.Process(target=client.run, args=(deadline,), daemon=True))
     for client in clients:
@@ -216,21 +210,21 @@ def soak(node, options, directory):
     levels = []
     try:
         while any(client.is_alive() for client in clients):
-            node.check()
-            levels.append(node.memory)
+            bystander.check()
+            levels.append(bystander.memory)
             if any(client.exitcode for client in clients):
-                raise Failed("a client was not answered")
+                raise Failure("a client was not answered")
             time.sleep(0.1)
     finally:
         for client in clients:
             client.terminate()
-    node.check()
+    bystander.check()
     check_growth(levels)
-    node.check_records()
+    bystander.check_records()
     seconds = time.monotonic() - started
     print(
         f"{count.value} commands in {seconds:.0f} s, {len(table.rows)} kinds; the bystander waited "
-        f"{1000 * node.longest:.0f} ms at most; memory {max(levels) // MIB} MiB at most")
+        f"{1000 * bystander.longest:.0f} ms at most; memory {max(levels) // MIB} MiB at most")
 
 
 def check_growth(levels):
@@ -240,13 +234,13 @@ def check_growth(levels):
         return
     before, after = max(levels[quarter:2 * quarter]), max(levels[-quarter:])
     if after > before + max(before // 4, 64 * MIB):
-        raise Failed(f"grows: from {before // MIB} MiB to {after // MIB}")
+        raise Failure(f"grows: from {before // MIB} MiB to {after // MIB}")
 
 
-def replay(node, options):
+def replay(bystander, options):
     connections = []
     for path in options.replay:
-        connection = socket.create_connection(node.address, options.patience)
+        connection = socket.create_connection(bystander.address, options.patience)
         connection.setblocking(False)
         connections.append([connection, memoryview(path.read_bytes())])
     deadline = time.monotonic() + options.seconds
@@ -260,9 +254,9 @@ def replay(node, options):
                         connections.remove(each)
                 except ConnectionError:
                     connections.remove(each)
-        node.check()
+        bystander.check()
         if not any(rest for _, rest in connections):
             break
     time.sleep(1)
-    node.check()
+    bystander.check()
     print("it lived")

@@ -5,6 +5,8 @@ are drawn without a word here. OPTIONS and SHAPES only make it more likely that 
 checks of its arguments.
 """
 
+from harness.resp import encode
+
 # Keys are few, so that each is met in every state: absent, deleted, expired, a number, a long text,
 # with siblings.
 KEYS = [b"a", b"b", b"c", b"n", b"m", b"{t}1", b"{t}2", b"", b"\x00\xff", b"large", b"k" * 300]
@@ -153,7 +155,7 @@ class Words:
             words += self.arguments(name, len(words), arity, first, last, step)
         if first and random.random() < 0.05:
             words = self.call_options() + words
-        return encode(words)
+        return encode(*words)
 
     def call_options(self):
         """The words of a DCALL around a command."""
@@ -315,7 +317,3 @@ def varint(value):
         value >>= 7
     parts.append(value)
     return bytes(parts)
-
-
-def encode(words):
-    return b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(word), word) for word in words)

@@ -3,28 +3,30 @@
 import http.client
 import time
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Any
 
 from .checks import Failure, ReplyError
 
 # For any step that must succeed. Only a failure takes this long, even on a busy machine.
 TIMEOUT_SECONDS = 120
 
-T = TypeVar("T")
+
+class Timeout(Failure):
+    """A condition has not become true in time."""
 
 
 def wait_for(
     what: str,
-    condition: Callable[[], T | None],
+    condition: Callable[[], object],
     seconds: float = TIMEOUT_SECONDS,
     *,
     interval: float | None = None,
     details: Callable[[], str] | None = None,
-) -> T:
+) -> Any:
     """Polls until the condition returns a true value, and returns that value.
 
     Connection errors and error replies count as false. Without an `interval`, polling slows down
-    as the wait gets longer. `details` is added to the `Failure` that a timeout raises.
+    as the wait gets longer. `details` is added to the message of a `Timeout`.
     """
     started = time.monotonic()
     while True:
@@ -37,5 +39,5 @@ def wait_for(
         elapsed = time.monotonic() - started
         if elapsed > seconds:
             problem += f"\n{details()}" if details else ""
-            raise Failure(f"timed out after {seconds:g} s waiting for {what}{problem}")
+            raise Timeout(f"timed out after {seconds:g} s waiting for {what}{problem}")
         time.sleep(min(0.02 + elapsed / 8, 0.25) if interval is None else interval)

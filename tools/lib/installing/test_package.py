@@ -10,11 +10,13 @@ import unittest
 from functools import partial
 from pathlib import Path
 
-from ports import reserve_port
+from harness import suites
+from harness.ports import reserve_port
+from harness.waiting import wait_for
 
 from installing.containers import Image, StatefulSet
 from installing.helptext import Help
-from installing.roots import CHECKOUT, Failure, run, toolchain, wait_for
+from installing.roots import CHECKOUT, Failure, run, toolchain
 
 PROGRAMS = ["martlet", "martletctl", "martlet-dump", "martlet-bench"]
 
@@ -77,7 +79,7 @@ class PackageTests(unittest.TestCase):
         command = [f"{CHECKOUT}/tools/package", f"--output={cls.scratch}"]
         if binaries := os.environ.get("MARTLET_TEST_BINARIES"):
             command.append(f"--binaries={binaries}")
-        run(command, dict(os.environ, DPKG_DEB_COMPRESSOR_TYPE="none"))
+        run(command, dict(os.environ, DPKG_DEB_COMPRESSOR_TYPE="none", GZIP="-1"))
         (cls.deb,) = cls.scratch.glob("martlet_*.deb")
         run(["dpkg-deb", "--raw-extract", cls.deb, cls.scratch / "deb"])
         run(["tar", "-xf", *cls.scratch.glob("*.tar.gz"), "-C", cls.scratch])
@@ -217,8 +219,6 @@ class PackageTests(unittest.TestCase):
             try:
                 connection.request("GET", path)
                 return connection.getresponse().status == 200
-            except OSError:
-                return False
             finally:
                 connection.close()
 
@@ -238,3 +238,7 @@ class PackageTests(unittest.TestCase):
         for node in nodes:
             node.terminate()
         self.assertEqual([node.wait(120) for node in nodes], [0] * len(nodes))
+
+
+if __name__ == "__main__":
+    suites.main("tools/check-package")

@@ -1,9 +1,12 @@
 """Runs the code blocks that are marked as runnable."""
 
 import re
-import subprocess
 
-from manual.cluster import HOST, TIMEOUT_SECONDS, Cluster
+from harness import programs
+from harness.checks import Failure
+from harness.ports import HOST
+
+from manual.cluster import Cluster, search_path
 from manual.pages import Block, Page
 
 # Debian's Python, which has python3-redis.
@@ -22,14 +25,15 @@ martletctl() {{
 def run(pages: list[Page], cluster: Cluster) -> list[str]:
     problems = []
     for block in (block for page in pages for block in page.blocks()):
-        if block.info == "console runnable":
-            problems += run_console(block, cluster)
-        elif block.info == "python runnable":
-            status, output = execute([PYTHON, "-c", with_ports(block.text, cluster)], cluster)
-            if status != 0:
-                problems.append(f"{block.place}: the example failed:\n{output}")
-        elif "runnable" in block.info:
-            problems.append(f"{block.place}: cannot run a block marked '{block.info}'")
+        try:
+            if block.info == "console runnable":
+                run_console(block, cluster)
+            elif block.info == "python runnable":
+                execute(PYTHON, block.text, cluster)
+            elif "runnable" in block.info:
+                raise Failure(f"cannot run a block marked '{block.info}'")
+        except Failure as failure:
+            problems.append(f"{block.place}: {failure}")
     return problems
 
 
@@ -38,14 +42,13 @@ def steps(text: str) -> list[tuple[str, str]]:
     return re.findall(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ ).*\n)*)", text, re.MULTILINE)
 
 
-def run_console(block: Block, cluster: Cluster) -> list[str]:
+def run_console(block: Block, cluster: Cluster) -> None:
     if not steps(block.text):
-        return [f"{block.place}: the example has no command"]
+        raise Failure("the example has no command")
     for command, expected in steps(block.text):
-        status, output = execute(["bash", "-c", with_ports(PRELUDE + command, cluster)], cluster)
-        if status != 0 or not matches(with_ports(expected, cluster), output):
-            return [f"{block.place}: `{command}` exited with {status} and printed:\n{output}"]
-    return []
+        output = execute("bash", PRELUDE + command, cluster)
+        if not matches(with_ports(expected, cluster), output):
+            raise Failure(f"`{command}` printed:\n{output}")
 
 
 def matches(expected: str, output: str) -> bool:
@@ -57,8 +60,8 @@ def matches(expected: str, output: str) -> bool:
 def with_ports(text: str, cluster: Cluster) -> str:
     """Replaces the ports that tools/run uses by those of the cluster."""
     ports = {}
-    for index, node in enumerate(cluster.nodes):
-        for offset, port in enumerate((node.client_port, node.peer_port, node.admin_port)):
+    for index, node in enumerate(cluster.members):
+        for offset, port in enumerate((node.port, node.peer_port, node.admin_port)):
             ports[str(7379 + 10 * index + offset)] = str(port)
     return replace_ports(text, ports)
 
@@ -67,17 +70,6 @@ def replace_ports(text: str, ports: dict[str, str]) -> str:
     return re.sub(r"\b\d{4}\b", lambda match: ports.get(match[0], match[0]), text)
 
 
-def execute(words: list[str], cluster: Cluster) -> tuple[int, str]:
-    result = subprocess.run(
-        words,
-        check=False,
-        stdin=subprocess.DEVNULL,
-        stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT,
-        encoding="utf-8",
-        errors="replace",
-        env=cluster.environment,
-        cwd=cluster.folder,
-        timeout=TIMEOUT_SECONDS,
-    )
-    return result.returncode, result.stdout
+def execute(interpreter: str, script: str, cluster: Cluster) -> str:
+    line = [interpreter, "-c", with_ports(script, cluster)]
+    return programs.run(*line, cwd=cluster.folder, variables=search_path(cluster.binaries))

@@ -5,7 +5,10 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from manual.cluster import Cluster, ClusterError, wait_until
+from harness.checks import Failure
+from harness.waiting import wait_for
+
+from manual.cluster import Cluster
 
 # The order of the command tables; any other group follows under its own name.
 GROUPS = {
@@ -28,7 +31,7 @@ class Facts:
     """What a build says about itself. Collecting the metrics kills the cluster's last node."""
 
     def __init__(self, cluster: Cluster) -> None:
-        node = cluster.nodes[0]
+        node = cluster.members[0]
         self.command_docs = json.loads(cluster.command("COMMAND", "DOCS"))
         self.command_info = json.loads(cluster.command("COMMAND"))
         self.info_fields = set(re.findall(r"(\w+):", cluster.command("INFO", "everything")))
@@ -44,7 +47,7 @@ class Facts:
         self.routes = {
             (method, path)
             for path in node.get("/v1")["paths"]
-            for method in node.request("OPTIONS", path)[0].getheader("Allow", "").split(", ")
+            for method in node.request("OPTIONS", path).allowed_methods
         }
         self.metrics = collect_metrics(cluster)
 
@@ -101,15 +104,15 @@ def collect_metrics(cluster: Cluster) -> dict[str, Any]:
     metrics: dict[str, Any] = {}
 
     def has_samples() -> bool:
-        cluster.command("SET", "hinted", "1")
-        for metric in cluster.nodes[0].get("/v1/metrics")["metrics"]:
+        cluster.members[0].call("SET", "hinted", "1")
+        for metric in cluster.members[0].get("/v1/metrics")["metrics"]:
             if metric["samples"] or metric["name"] not in metrics:
                 metrics[metric["name"]] = metric
         return all(metrics[name]["samples"] for name in SPARSE_METRICS)
 
     cluster.command("NOSUCHCOMMAND")
-    cluster.nodes[-1].process.kill()
-    wait_until("samples of " + ", ".join(SPARSE_METRICS), has_samples)
+    cluster.members[-1].kill()
+    wait_for("samples of " + ", ".join(SPARSE_METRICS), has_samples)
     return metrics
 
 
@@ -120,7 +123,7 @@ def setting_row(entry: str) -> list[str]:
     text = " ".join(line.removeprefix("# ") for line in comments)
     rule = re.fullmatch(r".* Must be (.+?)\.(?: ((?:May|Can|Should|Only) .*))?", text)
     if rule is None:
-        raise ClusterError(f"cannot read the rule of '{name}' in --print-config")
+        raise Failure(f"cannot read the rule of '{name}' in --print-config")
     scopes = {
         "more than once": "list",
         "while running": "live",

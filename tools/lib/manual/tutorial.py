@@ -5,12 +5,14 @@ import os
 import shlex
 import signal
 import subprocess
-import time
 from pathlib import Path
 
-from ports import reserve_port
+from harness.checks import Failure
+from harness.ports import reserve_port
+from harness.programs import environment
+from harness.waiting import wait_for
 
-from manual.cluster import TIMEOUT_SECONDS, ClusterError, environment, wait_until
+from manual.cluster import search_path
 from manual.examples import PRELUDE, matches, replace_ports, steps
 from manual.pages import Page
 
@@ -34,7 +36,7 @@ def run(page: Page, binaries: Path, folder: Path) -> list[str]:
             try:
                 for command, expected in steps(replace_ports(block.text, ports)):
                     shell.expect(command, expected)
-            except ClusterError as error:
+            except Failure as error:
                 return [f"{block.place}: {error}"]
     return []
 
@@ -50,7 +52,7 @@ class Shell:
             stdin=subprocess.PIPE,
             stderr=subprocess.DEVNULL,
             bufsize=0,
-            env=environment(binaries) | {"TMPDIR": str(folder)},
+            env=environment(search_path(binaries) | {"TMPDIR": str(folder)}),
             cwd=folder,
             start_new_session=True,
         )
@@ -66,15 +68,19 @@ class Shell:
         output, status = shlex.quote(str(self.output)), shlex.quote(str(self.status))
         line = f"eval {shlex.quote(command)} </dev/null >{output} 2>&1; echo $? >{status}\n"
         self.process.stdin.write(line.encode())
-        wait_until(f"`{command}`", self.status.read_text)
-        return int(self.status.read_text()), self.output.read_text("utf-8", errors="replace")
+        exit_status = int(wait_for(f"`{command}`", self.status.read_text))
+        return exit_status, self.output.read_text("utf-8", errors="replace")
 
     def expect(self, command: str, expected: str) -> None:
-        deadline = time.monotonic() + TIMEOUT_SECONDS
-        while True:
+        outcome = ""
+
+        def succeeds() -> bool:
+            nonlocal outcome
             status, output = self.execute(command)
-            if status == 0 and matches(expected, output):
-                return
-            if REPEAT not in command or time.monotonic() > deadline:
-                raise ClusterError(f"`{command}` exited with {status} and printed:\n{output}")
-            time.sleep(0.2)
+            outcome = f"`{command}` exited with {status} and printed:\n{output}"
+            return status == 0 and matches(expected, output)
+
+        if REPEAT in command:
+            wait_for("the expected output", succeeds, interval=0.2, details=lambda: outcome)
+        elif not succeeds():
+            raise Failure(outcome)

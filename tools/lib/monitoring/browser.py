@@ -9,7 +9,8 @@ import subprocess
 from pathlib import Path
 from typing import Any, Self
 
-from .checks import TIMEOUT_SECONDS, Failure, wait_until
+from harness.checks import Failure
+from harness.waiting import TIMEOUT_SECONDS, wait_for
 
 FLAGS = [
     "--remote-debugging-pipe", "--disable-gpu", "--hide-scrollbars", "--disable-lcd-text",
@@ -92,9 +93,8 @@ class Browser:
 
     def open(self, url: str) -> None:
         self.call("Page.navigate", url=url)
-        wait_until(
-            lambda: self.evaluate("document.readyState === 'complete' && location.host !== ''"),
-            lambda: "the page does not load")
+        is_loaded = "document.readyState === 'complete' && location.host !== ''"
+        wait_for("the page to load", lambda: self.evaluate(is_loaded))
 
     def evaluate(self, script: str) -> Any:
         outcome = self.call(
@@ -110,11 +110,12 @@ class Browser:
             ".filter(each => each.checkVisibility()).map(each => each.innerText)")
         return " ".join(" ".join(texts).split())
 
-    def wait_for(self, selector: str, pattern: str) -> None:
-        wait_until(
-            lambda: re.search(pattern, self.text(selector)),
-            lambda: f"{selector} does not match {pattern!r}: {self.text(selector)!r}\n"
-            f"page: {self.text('main')}\nconsole: {self.problems}")
+    def expect(self, selector: str, pattern: str) -> None:
+        """Waits until the text of the selected elements matches."""
+        wait_for(
+            f"{selector} to match {pattern!r}", lambda: re.search(pattern, self.text(selector)),
+            details=lambda: f"found: {self.text(selector)!r}\npage: {self.text('main')}\n"
+            f"console: {self.problems}")
 
     def set_width(self, width: int, height: int = 900) -> None:
         self.call(

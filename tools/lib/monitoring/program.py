@@ -5,16 +5,18 @@ import signal
 import subprocess
 import sys
 import tempfile
+from contextlib import ExitStack
 from pathlib import Path
 
+from harness.checks import Failure
+from harness.programs import REPOSITORY, build
+
 from .browser import Browser
-from .checks import Failure
 from .cluster import Cluster
 from .page_test import test_page
 from .prometheus_test import test_monitoring_files
 from .screenshots import take_screenshots
 
-REPOSITORY = Path(__file__).resolve().parents[3]
 PACKAGES = {
     "test": ["chromium-headless-shell", "fonts-dejavu-core", "prometheus"],
     "screenshots": ["chromium-headless-shell", "fonts-inter", "pngquant"],
@@ -32,14 +34,8 @@ def parse(arguments: list[str]) -> argparse.Namespace:
     parser.add_argument("action", choices=PACKAGES)
     parser.add_argument(
         "--binaries", type=Path, metavar="DIR",
-        help="use the programs in DIR instead of making a release build")
+        help="use the programs in DIR instead of building them")
     return parser.parse_args(arguments)
-
-
-def build() -> Path:
-    command = ["swift", "build", "-c", "release", "--package-path", str(REPOSITORY)]
-    subprocess.run(command, check=True, stdout=sys.stderr)
-    return Path(subprocess.check_output([*command, "--show-bin-path"], text=True).strip())
 
 
 def main(arguments: list[str]) -> int:
@@ -47,14 +43,15 @@ def main(arguments: list[str]) -> int:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
         subprocess.run([REPOSITORY / "tools/setup", *PACKAGES[options.action]], check=True)
-        binaries = (options.binaries or build()).resolve()
+        binaries = (options.binaries or build("martlet", "martletctl", "martlet-bench")).resolve()
         with (
             tempfile.TemporaryDirectory(prefix="martlet-dashboard-") as directory,
-            Cluster(binaries, Path(directory)) as cluster,
+            Cluster(Path(directory), binaries) as cluster,
             Browser(Path(directory) / "browser") as browser,
+            ExitStack() as stack,
         ):
             if options.action == "screenshots":
-                take_screenshots(cluster, browser, REPOSITORY / "docs/images")
+                take_screenshots(cluster, browser, REPOSITORY / "docs/images", stack)
             else:
                 test_page(cluster, browser)
                 test_monitoring_files(cluster, REPOSITORY / "config")

@@ -1,14 +1,17 @@
 """Checks the alert rules and the Grafana dashboard with promtool and against real metrics."""
 
+import contextlib
 import json
 import re
-import subprocess
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from .checks import Failure, expect_equal
-from .cluster import Cluster, Node
+from harness.checks import ReplyError, expect
+from harness.nodes import Node
+from harness.programs import run
+
+from .cluster import Cluster
 
 # Prometheus adds these labels to every series.
 TARGET_LABELS = {"job", "instance"}
@@ -18,13 +21,13 @@ GRAFANA_VARIABLES = {"$__rate_interval": "1m", "$job": "martlet", "$instance": "
 def test_monitoring_files(cluster: Cluster, config: Path) -> None:
     rules = config / "prometheus-alerts.yml"
     rule_tests = Path(__file__).with_name("alerts_test.yml")
-    promtool("check", "rules", "--lint-fatal", rules)
-    promtool("test", "rules", rule_tests)
+    run("promtool", "check", "rules", "--lint-fatal", rules)
+    run("promtool", "test", "rules", rule_tests)
     # One text for each rule, with its annotations.
     alerts = rules.read_text().split("- alert: ")[1:]
-    expect_equal(
-        {alert.split()[0] for alert in alerts},
-        set(re.findall(r'alertname="(\w+)"', rule_tests.read_text())), "alerts that are tested")
+    expect(
+        "alerts that are tested", {alert.split()[0] for alert in alerts},
+        set(re.findall(r'alertname="(\w+)"', rule_tests.read_text())))
 
     dashboard = json.loads((config / "grafana-dashboard.json").read_text())
     targets = list(panel_targets(dashboard))
@@ -32,9 +35,9 @@ def test_monitoring_files(cluster: Cluster, config: Path) -> None:
         {"record": f"query_{index}", "expr": expand(target["expr"])}
         for index, target in enumerate(targets)]
     # JSON is YAML, and promtool parses the expression of a recording rule.
-    queries = cluster.directory / "queries.yml"
+    queries = cluster.folder / "queries.yml"
     queries.write_text(json.dumps({"groups": [{"name": "grafana", "rules": recordings}]}))
-    promtool("check", "rules", queries)
+    run("promtool", "check", "rules", queries)
 
     labels = exported_labels(cluster)
     variables = [each.get("definition", "") for each in dashboard["templating"]["list"]]
@@ -42,12 +45,6 @@ def test_monitoring_files(cluster: Cluster, config: Path) -> None:
     for text in alerts + panels + variables:
         check_names(text, labels)
     print(f"ok: {len(alerts)} alert rules and {len(targets)} Grafana queries")
-
-
-def promtool(*arguments: str | Path) -> None:
-    outcome = subprocess.run(["promtool", *arguments], check=False, capture_output=True, text=True)
-    if outcome.returncode != 0:
-        raise Failure(f"promtool failed:\n{outcome.stdout}{outcome.stderr}")
 
 
 def panel_targets(container: Any) -> Iterator[Any]:
@@ -65,14 +62,13 @@ def expand(expression: str) -> str:
 def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
     """The label names of each metric that running nodes export."""
     # A metric with no samples shows no labels: make an error reply and a backup.
-    cluster.nodes[0].send(["NO-SUCH-COMMAND"])
+    first = cluster.members[0]
+    with contextlib.suppress(ReplyError):
+        first.call("NO-SUCH-COMMAND")
+    first.martletctl("backup", cluster.folder / "backups")
     labels: dict[str, set[str]] = {}
-    nodes = [*cluster.nodes, start_tls_node(cluster), start_remote_node(cluster)]
-    log = cluster.directory / "backup.log"
-    words = ["--admin", f"127.0.0.1:{nodes[0].admin_port}", "backup", str(log.with_name("backups"))]
-    if cluster.spawn("martletctl", words, log).wait() != 0:
-        raise RuntimeError(log.read_text())
-    for text in (node.request("/metrics") for node in nodes):
+    for node in [*cluster.members, start_tls_node(cluster), start_remote_node(cluster)]:
+        text = node.fetch("GET", "/metrics")
         for name, pairs in re.findall(r"^(martlet_\w+)(\{.*\})? ", text, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', pairs))
     return labels
@@ -80,27 +76,25 @@ def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
 
 def start_tls_node(cluster: Cluster) -> Node:
     """The certificate metric exists only with TLS."""
-    folder = cluster.directory / "certificates"
-    subprocess.check_output(
-        [cluster.binaries / "martletctl", "tls", "init", "--dir", folder, "localhost"])
-    return cluster.start("tls", {
-        "partitions": 64, "tls": "optional", "tls-ca-cert-file": folder / "ca.crt",
-        "tls-cert-file": folder / "localhost.crt", "tls-key-file": folder / "localhost.key"})
+    folder = cluster.folder / "certificates"
+    run(cluster.binaries / "martletctl", "tls", "init", "--dir", folder, "localhost")
+    return cluster.start(
+        tls="optional", tls_ca_cert_file=folder / "ca.crt", tls_cert_file=folder / "localhost.crt",
+        tls_key_file=folder / "localhost.key")
 
 
 def start_remote_node(cluster: Cluster) -> Node:
     """The metrics of other regions have samples only if there is one."""
-    first = cluster.start("near", {"partitions": 64})
-    return cluster.start("far", {"region": "far", "join": f"127.0.0.1:{first.peer_port}"})
+    return cluster.start(region="far", join=cluster.start().peer_address)
 
 
 def check_names(text: str, labels: dict[str, set[str]]) -> None:
     """Fails unless the metrics in `text` exist, and one of them has each label that it uses."""
     metrics = set(re.findall(r"\bmartlet_\w+", text))
-    expect_equal(metrics - labels.keys(), set(), f"unknown metrics in {text!r}")
+    expect(f"unknown metrics in {text!r}", metrics - labels.keys(), set())
     used = set(re.findall(r'(\w+)(?:=~?|!=|!~)"', text))
     used.update(re.findall(r"(?:\$labels\.|\{\{)(\w+)", text))
     for names in re.findall(r"\b(?:by|on|without) \(([^)]*)\)", text):
         used.update(re.findall(r"\w+", names))
     known = TARGET_LABELS.union(*(labels[metric] for metric in metrics))
-    expect_equal(used - known, set(), f"unknown labels in {text!r}")
+    expect(f"unknown labels in {text!r}", used - known, set())

@@ -8,7 +8,8 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
-from releases.nodes import Node, Nodes, wait_for, wait_until_healthy
+from harness.nodes import SMALL, Node, Nodes, Settings, wait_until_healthy
+from harness.waiting import wait_for
 
 from .wan import WAN
 
@@ -19,14 +20,9 @@ WITNESS = "third"
 class Cluster:
     """Its nodes have their ports from the start, and run once they are started."""
 
-    def __init__(
-        self, regions: dict[str, list[Node]], wan: WAN, binaries: Path,
-        settings: Mapping[str, object],
-    ) -> None:  # fmt: skip
+    def __init__(self, regions: dict[str, list[Node]], wan: WAN) -> None:
         self.regions = regions
         self.wan = wan
-        self._binaries = binaries
-        self._settings = settings
         self._seed = next(iter(regions.values()))[0]
 
     @property
@@ -35,12 +31,12 @@ class Cluster:
 
     def start(self, node: Node, **overrides: object) -> None:
         region = next(name for name, nodes in self.regions.items() if node in nodes)
-        settings = dict(self._settings) | {"region": region} | overrides
+        settings: dict[str, object] = {"region": region, **overrides}
         if region == WITNESS:
             settings["witness"] = "yes"
         if node is not self._seed:
             settings["join"] = self._seed.peer_address
-        node.start(self._binaries, settings)
+        node.start(**settings)
 
     def start_all(self, nodes: list[Node], **overrides: object) -> None:
         """Starts the nodes together, so their numbers are in no particular order."""
@@ -62,7 +58,7 @@ class Cluster:
 
 @contextlib.contextmanager
 def running(
-    folder: Path, binaries: Path, sizes: Mapping[str, int], settings: Mapping[str, object],
+    folder: Path, binaries: Path, sizes: Mapping[str, int], settings: Settings,
     spared: str | None = None,
 ) -> Iterator[Cluster]:  # fmt: skip
     """A cluster with so many nodes in each region. The first region founds it.
@@ -73,7 +69,7 @@ def running(
     source = Path(__file__).with_name("redirect.c")
     compiler = shutil.which("cc") or "clang"
     subprocess.run([compiler, "-shared", "-fPIC", "-O1", "-o", library, source], check=True)
-    with Nodes(folder) as nodes:
+    with Nodes(folder, binaries, {**SMALL, **settings}) as nodes:
         regions = {
             name: [nodes.add(f"{name}-{index + 1}") for index in range(size)]
             for name, size in sizes.items()}
@@ -85,7 +81,7 @@ def running(
                 pairs = " ".join(f"{port}:{wan.ports[port]}" for port in remote)
                 for node in members:
                     node.variables = {"LD_PRELOAD": str(library), "REDIRECT_PORTS": pairs}
-            yield Cluster(regions, wan, binaries, settings)
+            yield Cluster(regions, wan)
 
 
 def settle(nodes: list[Node]) -> None:
@@ -112,13 +108,6 @@ def regions_seen_by(node: Node) -> dict[str, Any]:
     return {region["name"]: region for region in node.get("/v1/regions")["regions"]}
 
 
-def metric(node: Node, name: str, **labels: str) -> float:
-    """The sum of the samples with these labels."""
-    [family] = node.get(f"/v1/metrics?pattern={name}")["metrics"]
-    samples = [each for each in family["samples"] if labels.items() <= each["labels"].items()]
-    return float(sum(sample["value"] for sample in samples))
-
-
 def has_caught_up(nodes: list[Node], lag_seconds_max: float = 0) -> bool:
     """Asks each node itself, since /v1/regions leaves out those that respond late."""
-    return all(metric(node, "martlet_region_lag_seconds") <= lag_seconds_max for node in nodes)
+    return all(node.metric("martlet_region_lag_seconds") <= lag_seconds_max for node in nodes)

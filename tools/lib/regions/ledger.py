@@ -1,11 +1,12 @@
 """A client that writes new keys, and remembers which were acknowledged."""
 
-import contextlib
 import threading
 import time
 from typing import Self
 
-from releases.nodes import Connection, Node, ReplyError
+from harness.checks import ReplyError
+from harness.nodes import Node
+from harness.resp import Connection
 
 
 class Ledger(threading.Thread):
@@ -30,7 +31,7 @@ class Ledger(threading.Thread):
 
     def run(self) -> None:
         try:
-            with contextlib.closing(Connection(self._node.port)) as connection:
+            with self._node.connect() as connection:
                 while not self._is_ending.is_set():
                     self._write(connection)
                     time.sleep(self._interval)
@@ -46,5 +47,5 @@ class Ledger(threading.Thread):
             self.failures.append(str(error))
 
     def missing_at(self, node: Node) -> list[str]:
-        with contextlib.closing(Connection(node.port)) as connection:
+        with node.connect() as connection:
             return [key for key in self.acknowledged if connection.call("GET", key) != key.encode()]

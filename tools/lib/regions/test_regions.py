@@ -1,6 +1,5 @@
 """Regions of real nodes. tools/check-regions runs these tests."""
 
-import contextlib
 import os
 import shutil
 import tempfile
@@ -9,10 +8,13 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from harness import suites
+from harness.checks import ReplyError
+from harness.nodes import Node, Nodes, wait_until_healthy
+from harness.waiting import wait_for
 from releases.load import Client
-from releases.nodes import Connection, Node, Nodes, ReplyError, wait_for, wait_until_healthy
 
-from .cluster import WITNESS, Cluster, has_caught_up, metric, regions_seen_by, running, settle
+from .cluster import WITNESS, Cluster, has_caught_up, regions_seen_by, running, settle
 from .ledger import Ledger
 
 BINARIES = Path(os.environ["BINARIES"])
@@ -66,12 +68,12 @@ class Case(unittest.TestCase):
         self.assertIsNone(client.failure)
 
     def assert_has(self, node: Node, client: Client) -> None:
-        with contextlib.closing(Connection(node.port)) as connection:
+        with node.connect() as connection:
             found = {key: connection.call("GET", key) for key in client.values}
         self.assertEqual(found, client.values, f"at {node.name}")
 
     def assert_refused(self, node: Node, *command: str) -> None:
-        with contextlib.closing(Connection(node.port)) as connection:
+        with node.connect() as connection:
             connection.call("CONSISTENCY", "TIMEOUT", 300)
             with self.assertRaisesRegex(ReplyError, "NOQUORUM|TRYAGAIN"):
                 connection.call(*command)
@@ -154,7 +156,7 @@ class Lifecycle(Case):
             self.assertIsNone(us.call("SET", f"lock:{number}", "us", "NX"))
             eu.call("SET", "each:1", number)
             self.assertEqual(us.call("GET", "each:1"), b"%d" % number)
-        with contextlib.closing(Connection(us.port)) as connection:
+        with us.connect() as connection:
             for command in (["MULTI"], ["SET", "from", "10"], ["SET", "lock:to", "0"]):
                 connection.call(*command)
             self.assertEqual(connection.call("EXEC"), [b"OK", b"OK"])
@@ -195,7 +197,7 @@ class Lifecycle(Case):
         behind = regions_seen_by(eu)["us"]
         self.assertGreater(behind["lag_seconds"], 1)
         self.assertGreater(behind["backlog_records"], 0)
-        lags = [metric(node, "martlet_region_lag_seconds", region="us") for node in self.eu]
+        lags = [node.metric("martlet_region_lag_seconds", region="us") for node in self.eu]
         self.assertGreater(max(lags), 1)
         self.assertRegex(eu.martletctl("status"), r"us +serving +0 of 3 +[\d.]+ s")
 
@@ -211,7 +213,7 @@ class Lifecycle(Case):
             wait_for("the large hash", lambda n=node: n.call("HLEN", "large") == FIELDS + 99)
         for nodes in (self.eu, self.us):
             sent, plain = (
-                sum(metric(node, f"martlet_region_sent_{kind}_total") for node in nodes)
+                sum(node.metric(f"martlet_region_sent_{kind}_total") for node in nodes)
                 for kind in ("bytes", "uncompressed_bytes"))
             self.assertLess(sent, plain)
 
@@ -235,24 +237,22 @@ class Lifecycle(Case):
 
 
 class Starting(Case):
-    def assert_fails(self, node: Node, reason: str, settings: dict[str, object]) -> None:
-        node.launch(BINARIES, settings)
-        self.assertNotEqual(node.wait_for_exit(), 0)
-        self.assertIn(reason, node.log)
+    def assert_fails(self, node: Node, reason: str, **settings: object) -> None:
+        self.assertIn(reason, node.launch(**settings).expect_failure())
 
     def test_settings_that_cannot_work_are_explained(self) -> None:
-        nodes = self.enterContext(Nodes(self.folder))
+        nodes = self.enterContext(Nodes(self.folder, BINARIES))
         old, new = nodes.add("old"), nodes.add("new")
-        self.assert_fails(new, "1 to 63 letters", {"region": "a b"})
-        self.assert_fails(new, "'region' is not set", {"witness": "yes"})
-        self.assert_fails(new, "cannot bootstrap a cluster", {"witness": "yes", "region": "x"})
-        self.assert_fails(new, "needs feature level 4", {"region": "x", "feature-level": 3})
-        old.start(BINARIES, {"feature-level": 3})
-        self.assert_fails(new, "upgrade finalize", {"region": "x", "join": old.peer_address})
+        self.assert_fails(new, "1 to 63 letters", region="a b")
+        self.assert_fails(new, "'region' is not set", witness="yes")
+        self.assert_fails(new, "cannot bootstrap a cluster", witness="yes", region="x")
+        self.assert_fails(new, "needs feature level 4", region="x", feature_level=3)
+        old.start(feature_level=3)
+        self.assert_fails(new, "upgrade finalize", region="x", join=old.peer_address)
         self.assertIn("upgrade finalize", old.martletctl("region", "scope", "local", status=1))
 
         old.stop()
-        old.start(BINARIES, {"region": "eu", "w": "EACH"})
+        old.start(region="eu", w="EACH")
         self.assertIn("'region' needs feature level 4", old.martletctl("status"))
         self.assertEqual(old.call("SET", "key", "value"), b"OK")
         old.martletctl("upgrade", "finalize")
@@ -283,9 +283,10 @@ class Soak(Case):
 
         self.finish(clients[0])
         us[0].martletctl("region", "remove", "eu")
-        self.assertEqual([node.wait_for_exit() for node in eu], [0, 0, 0])
+        for node in eu:
+            node.process.expect_exit(0)
         us[0].martletctl("region", "remove", WITNESS)
-        self.assertEqual(witness.wait_for_exit(), 0)
+        witness.process.expect_exit(0)
         settle(us)
         self.assert_states(us[0], us="serving")
         self.finish(clients[1])
@@ -384,7 +385,7 @@ class Soak(Case):
 
     def test_a_cut_refuses_a_transaction_whole(self) -> None:
         eu, _ = self.cut_cluster()
-        with contextlib.closing(Connection(eu[0].port)) as connection:
+        with eu[0].connect() as connection:
             for command in ("MULTI", "DECRBY balance 1", "RPUSH global:queue x"):
                 connection.call(*command.split())
             self.assertRaises(ReplyError, connection.call, "EXEC")
@@ -466,4 +467,4 @@ class Soak(Case):
 
 
 if __name__ == "__main__":
-    unittest.main()
+    suites.main("tools/check-regions")

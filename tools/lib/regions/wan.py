@@ -10,7 +10,7 @@ import time
 from collections.abc import Iterable
 from typing import Self
 
-from releases.nodes import HOST
+from harness.ports import HOST
 
 # The proxy works in steps, which saves most of its processor time and adds up to two to the delay.
 STEP_SECONDS = 0.001
@@ -75,7 +75,8 @@ class Relay:
             self._selector.register(listener, selectors.EVENT_READ)
 
     def step(self, delay: float) -> None:
-        events = self._selector.select(0 if self._busy else IDLE_SECONDS)
+        waits = [direction.chunks[0][0] - time.monotonic() for direction in self._busy]
+        events = self._selector.select(min([IDLE_SECONDS, *waits]))
         now = time.monotonic()
         for key, _ in events:
             assert isinstance(key.fileobj, socket.socket)

@@ -5,10 +5,12 @@ Recorded fixtures hold what `fill` wrote at the time, so existing keys and value
 
 import hashlib
 from collections.abc import Iterator
-from contextlib import closing
 from typing import Any
 
-from .nodes import Connection, Failure, Node, ReplyError, expect, expect_text, wait_for
+from harness.checks import Failure, ReplyError, expect, expect_text
+from harness.nodes import Node
+from harness.resp import Connection
+from harness.waiting import wait_for
 
 LEVEL = 3
 EXPIRY_MS = 4_102_444_800_000
@@ -104,10 +106,10 @@ def use(payloads: dict[str, str], node: Node) -> None:
         _verify_group(connection, "", 4, only=TYPES)
 
 
-def _connect(node: Node, database: int) -> closing[Connection]:
-    connection = Connection(node.port)
+def _connect(node: Node, database: int) -> Connection:
+    connection = node.connect()
     connection.call("SELECT", database)
-    return closing(connection)
+    return connection
 
 
 def _wait_until_served(connection: Connection, prefix: str) -> None:

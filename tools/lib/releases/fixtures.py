@@ -8,17 +8,12 @@ import json
 import tarfile
 from pathlib import Path
 
+from harness.checks import expect, expect_text
+from harness.nodes import Node, Nodes, form_cluster, wait_until_healthy
+from harness.programs import run
+from harness.waiting import wait_for
+
 from . import features
-from .nodes import (
-    Node,
-    Nodes,
-    expect,
-    expect_text,
-    form_cluster,
-    run,
-    wait_for,
-    wait_until_healthy,
-)
 
 # The members dial the addresses in their directories, so these need a private network namespace.
 CLUSTER_PORTS = [(7379, 7380, 7381), (7389, 7390, 7391), (7399, 7400, 7401)]
@@ -30,16 +25,16 @@ VALUES = {
 } | {f"key:{index}": b"value %d" % index for index in range(40)}  # fmt: skip
 
 
-def record(binaries: Path, nodes: Nodes, target: Path) -> None:
-    """Writes the fixtures that the release in `binaries` can produce to `target`."""
-    single = nodes.add("single")
+def record(nodes: Nodes, target: Path) -> None:
+    """Writes the fixtures that the nodes' release can produce to `target`."""
+    binaries, single = nodes.binaries, nodes.add("single")
     cluster = [nodes.add(f"node-{i + 1}", ports) for i, ports in enumerate(CLUSTER_PORTS)]
 
-    single.start(binaries)
+    single.start()
     tokens = _fill([single])
     # A restart moves the data to SST files; the last write stays in the write-ahead log.
     single.stop()
-    single.start(binaries)
+    single.start()
     single.call("SET", "late", "only in the log")
     if (binaries / "martlet-dump").exists():
         dump = nodes.folder / "keys.dump"
@@ -48,7 +43,7 @@ def record(binaries: Path, nodes: Nodes, target: Path) -> None:
     single.kill()
     _pack(target / "directory.tar.gz", {"single/data": single.data}, tokens)
 
-    form_cluster(cluster, binaries)
+    form_cluster(cluster)
     tokens = _fill(cluster)
     cluster[2].stop()
     cluster[0].call("SET", "late", "only in the log")
@@ -58,24 +53,25 @@ def record(binaries: Path, nodes: Nodes, target: Path) -> None:
     _pack(target / "cluster.tar.gz", {f"{node.name}/data": node.data for node in cluster}, tokens)
 
     for node in cluster:
-        node.launch(binaries)
+        node.launch()
     wait_until_healthy(cluster)
     if "/v1/backup" in cluster[0].get("/v1")["paths"]:
         cluster[0].martletctl("backup", nodes.folder / "backup")
         _pack(target / "backup.tar.gz", {"backup": nodes.folder / "backup"}, tokens)
 
 
-def check(fixture: Path, binaries: Path, nodes: Nodes) -> None:
+def check(fixture: Path, nodes: Nodes) -> None:
     with tarfile.open(fixture) as archive:
         archive.extractall(nodes.folder)
     tokens = json.loads((nodes.folder / "tokens.json").read_text())
     kind = fixture.name.removesuffix(".tar.gz")
     if kind == "cluster":
-        return _check_cluster(binaries, nodes, tokens)
+        return _check_cluster(nodes, tokens)
     node = nodes.add("single")
-    node.start(binaries, {"restore": nodes.folder / "backup"} if kind == "backup" else {})
+    node.start(**{"restore": nodes.folder / "backup"} if kind == "backup" else {})
     if kind == "dump":
-        run(binaries / "martlet-dump", "import", "--node", node.address, nodes.folder / "keys.dump")
+        dump = nodes.folder / "keys.dump"
+        run(nodes.binaries / "martlet-dump", "import", "--node", node.address, dump)
     else:
         expect_text("keyspaces", node.martletctl("keyspace", "list"), "cache:")
     _verify(node)
@@ -89,10 +85,10 @@ def check(fixture: Path, binaries: Path, nodes: Nodes) -> None:
         expect("level of a new cluster", info["feature_level"], info["feature_level_supported"])
 
 
-def _check_cluster(binaries: Path, nodes: Nodes, tokens: dict[str, str]) -> None:
+def _check_cluster(nodes: Nodes, tokens: dict[str, str]) -> None:
     cluster = [nodes.add(f"node-{i + 1}", ports) for i, ports in enumerate(CLUSTER_PORTS)]
     for node in cluster:
-        node.launch(binaries)
+        node.launch()
     wait_until_healthy(cluster)
     for node in cluster:
         _verify(node)
@@ -102,7 +98,7 @@ def _check_cluster(binaries: Path, nodes: Nodes, tokens: dict[str, str]) -> None
     expect_text("refusal", cluster[0].martletctl("upgrade", "finalize", status=1), "node 3")
     levels = [member["directory_level"] for member in cluster[0].get("/v1/upgrade")["members"]]
     expect("directories after a refusal", levels, [_level(tokens)] * 3)
-    cluster[2].start(binaries)
+    cluster[2].start()
     wait_until_healthy(cluster)
     _finalize(cluster, tokens)
 
@@ -114,8 +110,8 @@ def _finalize(cluster: list[Node], tokens: dict[str, str]) -> None:
     wait_for("the level", lambda: all(n.info()["feature_level"] == highest for n in cluster))
     expect_text("repeat", cluster[-1].martletctl("upgrade", "finalize"), "Nothing to finalize")
     cluster[0].kill()
-    cluster[0].start(cluster[0].binaries)
-    metrics = cluster[0].request("GET", "/metrics")[2]
+    cluster[0].start()
+    metrics = cluster[0].fetch("GET", "/metrics")
     expect_text("level after a restart", metrics, f"martlet_feature_level {highest}\n")
     _verify(cluster[0], has_siblings=False)
     _verify_features(tokens, cluster[0])

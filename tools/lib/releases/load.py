@@ -6,7 +6,9 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 
-from .nodes import Connection, Failure, Node, expect
+from harness.checks import Failure, expect
+from harness.nodes import Node
+from harness.resp import Connection
 
 KEYS_PER_CLIENT = 100
 ACCOUNTS = [f"bank:{number}" for number in range(8)]
@@ -36,7 +38,7 @@ class Client(threading.Thread):
         while not self.is_stopped and self.failure is None:
             with self.lock:
                 try:
-                    self.connection = self.connection or Connection(self.node.port)
+                    self.connection = self.connection or self.node.connect()
                     self._request(self.connection)
                 except (Failure, OSError) as error:
                     self.failure = f"a request at {self.node.name} failed: {error}"
@@ -122,8 +124,7 @@ class Load:
     def verify(self, node: Node) -> int:
         """Reads every key at a node while no client runs, and returns how many there are."""
         values = {key: value for client in self.clients for key, value in client.values.items()}
-        connection = Connection(node.port)
-        for key, value in values.items():
-            expect(f"GET {key} at {node.name}", connection.call("GET", key), value)
-        connection.close()
+        with node.connect() as connection:
+            for key, value in values.items():
+                expect(f"GET {key} at {node.name}", connection.call("GET", key), value)
         return len(values)

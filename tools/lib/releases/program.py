@@ -10,8 +10,10 @@ import tempfile
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+from harness.checks import Failure
+from harness.nodes import Nodes
+
 from . import fixtures, surface
-from .nodes import Failure, Nodes
 from .rolling import Roll
 
 FIXTURES = Path(__file__).resolve().parent / "recorded"
@@ -38,8 +40,8 @@ def main(arguments: list[str]) -> int:
         elif options.command == "record":
             _record(options.release, options.binaries, folder, options.isolated)
         else:
-            with Nodes(folder) as nodes:
-                Roll(options.old, options.binaries, nodes, options.rate, options.pause).run()
+            with Nodes(folder, options.old) as nodes:
+                Roll(nodes, options.binaries, options.rate, options.pause).run()
     except (Failure, OSError, subprocess.TimeoutExpired) as failure:
         print(f"tools/compat: {failure}\nThe nodes' logs are in {folder}", file=sys.stderr)
         return 1
@@ -91,10 +93,10 @@ def _record(release: str, binaries: Path, folder: Path, is_isolated: bool) -> No
         raise Failure("recording needs a network namespace: see 'unshare --map-root-user --net'")
     target = FIXTURES / release
     target.mkdir(parents=True, exist_ok=True)
-    with Nodes(folder / "fixtures") as nodes:
-        fixtures.record(binaries, nodes, target)
-    with Nodes(folder / "surface") as nodes:
-        lines = sorted(surface.record(binaries, nodes))
+    with Nodes(folder / "fixtures", binaries) as nodes:
+        fixtures.record(nodes, target)
+    with Nodes(folder / "surface", binaries) as nodes:
+        lines = sorted(surface.record(nodes))
     (target / "surface.txt").write_text("".join(f"{line}\n" for line in lines))
 
 
@@ -102,16 +104,16 @@ def _check(binaries: Path, folder: Path, is_isolated: bool) -> None:
     def check_surface() -> None:
         files = FIXTURES.glob("*/surface.txt")
         released = {line for file in files for line in file.read_text().splitlines()}
-        with Nodes(folder / "surface") as nodes:
-            surface.check(binaries, nodes, released)
+        with Nodes(folder / "surface", binaries) as nodes:
+            surface.check(nodes, released)
         print(f"passed: all {len(released)} released names exist", flush=True)
 
     def check_fixtures(paths: list[Path]) -> None:
         for path in paths:
             name = path.relative_to(FIXTURES)
             try:
-                with Nodes(folder / name) as nodes:
-                    fixtures.check(path, binaries, nodes)
+                with Nodes(folder / name, binaries) as nodes:
+                    fixtures.check(path, nodes)
             except Failure as failure:
                 raise Failure(f"{name}: {failure}") from None
             print(f"passed: {name}", flush=True)

@@ -4,19 +4,23 @@ import shutil
 import time
 from pathlib import Path
 
+from harness.checks import expect_text
+from harness.nodes import Node, Nodes, wait_until_healthy
+from harness.programs import run
+from harness.waiting import wait_for
+
 from . import features
 from .load import Load
-from .nodes import Node, Nodes, expect, expect_text, form_cluster, run, wait_for, wait_until_healthy
 
 
 class Roll:
-    def __init__(self, old: Path, new: Path, nodes: Nodes, rate: int, pause: float) -> None:
-        self.old = old
-        self.new = new
+    def __init__(self, nodes: Nodes, new: Path, rate: int, pause: float) -> None:
+        """`nodes` has the programs of the previous release, and `new` those of the new one."""
+        self.old = nodes.binaries / "martlet"
+        self.new = new / "martlet"
         self.nodes = nodes
         self.pause = pause
-        self.cluster = [nodes.add(f"node-{number}") for number in (1, 2, 3)]
-        form_cluster(self.cluster, old)
+        self.cluster = nodes.cluster(3)
         self.has_features = self.cluster[0].feature_level() >= features.LEVEL
         self.payloads = features.fill(self.cluster) if self.has_features else {}
         self.load = Load(self.cluster, clients_per_node=4, rate=rate, has_bank=self.has_features)
@@ -67,47 +71,49 @@ class Roll:
         self.load.check()
         print(f"{self.load.requests:8} requests: {step}", flush=True)
 
-    def _start(self, node: Node, binaries: Path, settings: dict[str, str] | None = None) -> None:
-        node.start(binaries, settings)
+    def _start(self, node: Node, program: Path, **settings: object) -> None:
+        node.program = program
+        node.start(**settings)
         wait_until_healthy(self.cluster)
         # The next node may be stopped only when this one counts in every quorum.
         wait_for(f"{node.name} to be verified", lambda: _is_verified(node))
 
-    def _restart(self, node: Node, binaries: Path, kills: bool = False) -> None:
+    def _restart(self, node: Node, program: Path, kills: bool = False) -> None:
         with self.load.avoiding(node):
             if kills:
                 node.kill()
             else:
                 node.stop()
             time.sleep(self.pause)
-            self._start(node, binaries)
-        release = "new" if binaries == self.new else "previous"
+            self._start(node, program)
+        release = "new" if program == self.new else "previous"
         self._done(f"{node.name} runs the {release} release" + (" after kill -9" if kills else ""))
 
     def _refuse_finalization(self, node: Node) -> None:
         expect_text("refusal", node.martletctl("upgrade", "finalize", status=1), "upgrade it first")
         expect_text("status", node.martletctl("upgrade", "status"), "Not ready")
 
-    def _rebalance(self, name: str, binaries: Path) -> None:
+    def _rebalance(self, name: str, program: Path) -> None:
         """A fourth node joins, receives partitions, and leaves again."""
         member = self.cluster[0]
         guest = self.nodes.add(name)
-        guest.start(binaries, {"join": member.peer_address})
+        guest.program = program
+        guest.start(join=member.peer_address)
         wait_until_healthy([*self.cluster, guest])
         wait_for("the join to end", lambda: not guest.get("/v1/status")["cluster"]["moving"])
         self._done(f"{name} has joined the mixed cluster")
         member.martletctl("leave", guest.info()["node_number"])
-        expect(f"exit status of {name}", guest.wait_for_exit(), 0)
+        guest.process.expect_exit(0)
         wait_until_healthy(self.cluster)
         self._done(f"{name} has left")
 
     def _repair(self, node: Node) -> None:
         """A node loses its directory, and anti-entropy refills it from the others."""
-        other = next(each for each in self.cluster if each.binaries != node.binaries)
+        other = next(each for each in self.cluster if each.program != node.program)
         with self.load.avoiding(node):
             node.stop()
             shutil.rmtree(node.data)
-            self._start(node, node.binaries, {"recover": "yes", "join": other.peer_address})
+            self._start(node, node.program, recover="yes", join=other.peer_address)
         other.martletctl("repair", "now")
         self._done(f"{node.name} is repaired in the mixed cluster")
 
@@ -117,10 +123,11 @@ class Roll:
         restored, imported = self.nodes.add("restored"), self.nodes.add("imported")
         with self.load.avoiding(*self.cluster):
             self.cluster[0].martletctl("backup", backup)
-            run(self.new / "martlet-dump", "export", "--node", self.cluster[0].address, dump)
-            restored.start(self.old, {"restore": str(backup)})
-            imported.start(self.old)
-            run(self.old / "martlet-dump", "import", "--node", imported.address, dump)
+            exporter, importer = (each.with_name("martlet-dump") for each in (self.new, self.old))
+            run(exporter, "export", "--node", self.cluster[0].address, dump)
+            restored.start(restore=backup)
+            imported.start()
+            run(importer, "import", "--node", imported.address, dump)
             for node in (restored, imported):
                 self.load.verify(node)
                 if self.has_features:
@@ -129,10 +136,8 @@ class Roll:
         self._done("the previous release reads the new one's backup and dump")
 
     def _refuse_old_release(self, node: Node, copy: Path) -> None:
-        joiner = self.nodes.add("late-joiner")
-        joiner.launch(self.old, {"join": self.cluster[0].peer_address})
-        expect("exit status of an old joiner", joiner.wait_for_exit(), 1)
-        expect_text("an old joiner", joiner.log, "upgrade the node")
+        joiner = self.nodes.add("late-joiner").launch(join=self.cluster[0].peer_address)
+        expect_text("an old joiner", joiner.expect_exit(1), "upgrade the node")
         with self.load.avoiding(node):
             node.stop()
             self._refuse_directory(node)
@@ -140,7 +145,8 @@ class Roll:
             node.stop()
             shutil.rmtree(node.data)
             shutil.copytree(copy, node.data)
-            node.launch(self.old)
+            node.program = self.old
+            node.launch()
             wait_for("the members to refuse an old node", lambda: "upgrade the node" in node.log)
             node.kill()
             self._start(node, self.new)
@@ -150,11 +156,11 @@ class Roll:
         self._done("the previous release is refused; its directory rejoins with the new one")
 
     def _refuse_directory(self, node: Node) -> None:
-        node.launch(self.old)
-        expect("exit status on a finalized directory", node.wait_for_exit(), 1)
-        expect_text("a finalized directory", node.log, "written by a newer version")
+        node.program = self.old
+        output = node.launch().expect_exit(1)
+        expect_text("a finalized directory", output, "written by a newer version")
 
 
 def _is_verified(node: Node) -> bool:
-    metrics = node.request("GET", "/metrics")[2]
+    metrics = node.fetch("GET", "/metrics")
     return "martlet_consensus_sure 1\n" in metrics and "martlet_partition_gaps 0\n" in metrics

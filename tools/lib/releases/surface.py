@@ -9,7 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from .nodes import Failure, Node, Nodes, form_cluster, run, wait_for
+from harness.nodes import Node, Nodes
+from harness.programs import run
+from harness.waiting import wait_for
 
 PROGRAMS = ("martlet", "martletctl", "martlet-bench", "martlet-dump", "martlet-sim")
 QUERIES = {
@@ -22,24 +24,21 @@ UNSAMPLED = "/v1/regions/forget"
 TRANSIENT_INFO = re.compile(r"cmdstat_|errorstat_|latency_percentiles_")
 
 
-def record(binaries: Path, nodes: Nodes) -> set[str]:
+def record(nodes: Nodes) -> set[str]:
     """The surface of a release. What only some samples show is left out."""
-    node = _prepare(binaries, nodes)
-    return _programs(binaries) | set.intersection(*(_sample(node) for _ in range(3)))
+    node = _prepare(nodes)
+    return _programs(nodes.binaries) | set.intersection(*(_sample(node) for _ in range(3)))
 
 
-def check(binaries: Path, nodes: Nodes, released: set[str]) -> None:
-    missing = released - _programs(binaries)
-    node = _prepare(binaries, nodes)
+def check(nodes: Nodes, released: set[str]) -> None:
+    missing = released - _programs(nodes.binaries)
+    node = _prepare(nodes)
 
     def has_all() -> bool:
         missing.difference_update(_sample(node))
         return not missing
 
-    try:
-        wait_for("the released surface", has_all)
-    except Failure as failure:
-        raise Failure("\n  ".join([f"{failure}; missing:", *sorted(missing)])) from None
+    wait_for("the released names", has_all, details=lambda: "\n".join(sorted(missing)))
 
 
 def _programs(binaries: Path) -> set[str]:
@@ -59,10 +58,9 @@ def _programs(binaries: Path) -> set[str]:
     return lines
 
 
-def _prepare(binaries: Path, nodes: Nodes) -> Node:
+def _prepare(nodes: Nodes) -> Node:
     """A node whose reports have entries: a keyspace, a plan, a backup and hints."""
-    cluster = [nodes.add(name) for name in "abc"]
-    form_cluster(cluster, binaries, {"rebalance": "manual"})
+    cluster = nodes.cluster(3, rebalance="manual")
     node = cluster[0]
     node.martletctl("keyspace", "set", "cache:", "r=1")
     node.call("SET", "cache:k", "v", "EX", 100_000)
@@ -88,12 +86,12 @@ def _sample(node: Node) -> set[str]:
     lines |= {f"info {name}" for name in node.info() if not TRANSIENT_INFO.match(name)}
     for path in node.get("/v1")["paths"]:
         # No route takes PATCH, so the response lists the methods that it does take.
-        methods = node.request("PATCH", path)[1].split(", ")
+        methods = node.request("PATCH", path).allowed_methods
         lines |= {f"route {method} {path}" for method in methods}
         if path.startswith("/v1") and "GET" in methods and path != UNSAMPLED:
             body = node.get(path + QUERIES.get(path, ""))
             lines |= {f"json {path} {field}" for field in _fields(body, "")}
-    text = node.request("GET", "/metrics")[2]
+    text = node.fetch("GET", "/metrics")
     for name, kind in re.findall(r"^# TYPE (\S+) (\S+)", text, re.MULTILINE):
         lines.add(f"metric {name} {kind}")
     for name, labels in re.findall(r"^(\w+)\{(.*)\}", text, re.MULTILINE):

@@ -3,16 +3,18 @@
 import collections
 import contextlib
 import hashlib
-import os
 import random
 import re
-import subprocess
 import threading
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from backups import bank
-from releases.nodes import Connection, Failure, Node, ReplyError, expect, wait_for
+from harness.checks import Failure, ReplyError, expect
+from harness.nodes import Node
+from harness.programs import Process
+from harness.resp import Connection
+from harness.waiting import wait_for
 
 CACHE_KEYS = 20_000
 # A quarter of what all keys would take.
@@ -39,7 +41,7 @@ class Clients:
     def repeat(self, step: Callable[[Connection], None], pause: float) -> None:
         while not self.stop.wait(pause):
             try:
-                with contextlib.closing(Connection(random.choice(self.nodes).port)) as connection:
+                with random.choice(self.nodes).connect() as connection:
                     for _ in range(100):
                         step(connection)
                         if self.stop.wait(pause):
@@ -78,13 +80,9 @@ class Sidekiq:
     """A worker and a producer, which print the numbers of their jobs."""
 
     def __init__(self, node: Node, folder: Path, stack: contextlib.ExitStack) -> None:
-        def start(log: str, *line: str) -> "subprocess.Popen[bytes]":
-            variables = {**os.environ, "REDIS_URL": f"redis://{node.address}"}
-            with (folder / log).open("wb") as output:
-                process = subprocess.Popen(line, env=variables, stdout=output, stderr=output)
-            stack.enter_context(process)
-            stack.callback(process.kill)
-            return process
+        def start(log: str, *line: str) -> Process:
+            variables = {"REDIS_URL": f"redis://{node.address}"}
+            return stack.enter_context(Process(line, folder / log, variables))
 
         self.folder = folder
         self.pops_in_doubt = 0
@@ -106,7 +104,6 @@ class Sidekiq:
         """Raises if more acknowledged jobs never run than crashes have left pops in doubt."""
         expect("the producer's exit status", self.producer.poll(), None)
         self.producer.kill()
-        self.producer.wait()
         enqueued = set(self.jobs("producer.log"))
         with contextlib.suppress(Failure):
             wait_for("the last jobs", lambda: enqueued <= set(self.jobs("worker.log")))

@@ -19,12 +19,14 @@ from functools import partial
 from pathlib import Path
 
 from backups import bank
-from releases.nodes import Failure, Node, Nodes, form_cluster, wait_for, wait_until_healthy
+from harness.checks import Failure
+from harness.nodes import SMALL, Node, Nodes, wait_until_healthy
+from harness.waiting import wait_for
 
 from soaking.applications import Clients, Sidekiq
 
 TIMEOUT_SECONDS = 2
-SETTINGS = {"memory": "64mb", "shards": 2, "request-timeout-ms": 1000 * TIMEOUT_SECONDS}
+SETTINGS = SMALL | {"request-timeout-ms": 1000 * TIMEOUT_SECONDS}
 EVENT_SECONDS = 30
 GROWTH_MAX = 1.2
 RESOURCES = ["memory in MiB", "disk in MiB", "descriptors"]
@@ -46,10 +48,9 @@ class Soak:
     It also serves Sidekiq, which drops the jobs that it has popped if its server goes away.
     """
 
-    def __init__(self, binaries: Path, group: Nodes) -> None:
-        self.binaries, self.group = binaries, group
-        self.nodes = [group.add(f"node{number}") for number in range(1, 6)]
-        form_cluster(self.nodes, binaries, SETTINGS)
+    def __init__(self, group: Nodes) -> None:
+        self.group = group
+        self.nodes = group.cluster(5)
         self.began = time.monotonic()
         # For each third of the run, the usage of the first node and of all nodes.
         self.samples: list[list[list[float]]] = [[], [], []]
@@ -62,7 +63,7 @@ class Soak:
         self.say(f"{'killing' if is_crash else 'restarting'} {node.name}")
         (node.kill if is_crash else node.stop)()
         time.sleep(random.uniform(0, 10))
-        node.start(self.binaries, SETTINGS)
+        node.start()
         wait_until_healthy(self.nodes)
 
     def crash(self, sidekiq: Sidekiq) -> None:
@@ -73,9 +74,8 @@ class Soak:
 
     def join(self) -> None:
         self.say("adding a node")
-        first, node = self.nodes[0], self.group.add("node6")
-        node.start(self.binaries, {**SETTINGS, "join": first.peer_address})
-        self.nodes.append(node)
+        first = self.nodes[0]
+        self.nodes.append(self.group.start(join=first.peer_address))
         wait_until_healthy(self.nodes)
         wait_for("the join", lambda: not first.get("/v1/transfers")["moving"])
 
@@ -101,7 +101,7 @@ class Soak:
 
     def report_peaks(self) -> list[str]:
         """Returns what is still growing."""
-        names = [f"{what}, {where}" for where in ("node1", "all nodes") for what in RESOURCES]
+        names = [f"{what}, {where}" for where in ("node-1", "all nodes") for what in RESOURCES]
         growing = []
         for column, name in enumerate(names):
             peaks = [max(sample[column] for sample in third) for third in self.samples]
@@ -144,8 +144,8 @@ def main() -> int:
     directory = Path(tempfile.mkdtemp(prefix="martlet-soak-", dir=options.dir.resolve()))
     print(f"data and logs, kept unless the run passes: {directory}", flush=True)
     try:
-        with Nodes(directory) as group:
-            Soak(options.binaries.resolve(), group).run(60 * options.minutes)
+        with Nodes(directory, options.binaries.resolve(), SETTINGS) as group:
+            Soak(group).run(60 * options.minutes)
     except (Failure, OSError) as error:
         print(f"tools/soak endurance: {error}", file=sys.stderr)
         return 1

@@ -196,7 +196,7 @@ class Soak:
             keys = ("board", "list")
             return [membership.ask(self.system, f"/v1/explain?key={key}") for key in keys]
 
-        membership.wait(self.system, "convergence", lambda: all(key["agree"] for key in explain()))
+        membership.expect(self.system, "agreement", lambda: all(key["agree"] for key in explain()))
         host, port = self.system.addresses[-1]
         for key in explain():
             states = {each["client_address"]: each["state"] for each in key["replicas"]}
@@ -210,7 +210,7 @@ class Soak:
         victim.wait()
         shutil.rmtree(victim.log.parent / "data")
         membership.restart(self.programs, self.system, -1)
-        membership.wait(self.system, "the rebuild", lambda: serving.ask_admin(admin, "/ready"))
+        membership.expect(self.system, "the rebuild", lambda: serving.ask_admin(admin, "/ready"))
 
     def dump(self, action: str, *options: str) -> None:
         host, port = self.system.addresses[0]

@@ -14,13 +14,16 @@ from functools import partial
 from pathlib import Path
 
 from backups import bank
-from releases.nodes import Connection, Nodes, ReplyError, form_cluster, wait_for, wait_until_healthy
+from harness import suites
+from harness.checks import ReplyError
+from harness.nodes import SMALL, Nodes, wait_until_healthy
+from harness.waiting import wait_for
 
 BINARIES = Path(os.environ["BINARIES"])
 JOB_BYTES = 1000
 BATCH = 100
 # The low rate keeps a returning replica behind for longer.
-SETTINGS = {"background-rate-max": "4mb", "memory": "128mb"}
+SETTINGS = SMALL | {"background-rate-max": "4mb", "memory": "128mb"}
 
 
 def job(number):
@@ -32,7 +35,7 @@ def number_of(job):
 
 
 def push(node, numbers):
-    with contextlib.closing(Connection(node.port)) as connection:
+    with node.connect() as connection:
         for first in range(0, len(numbers), BATCH):
             connection.call("LPUSH", "queue", *map(job, numbers[first : first + BATCH]))
 
@@ -44,7 +47,7 @@ def remaining(node):
 
 def set_full(node, is_full):
     node.martletctl("config", "set", "disk-floor", "1tb" if is_full else "16mb")
-    wait_for("the disk's state", lambda: (node.request("GET", "/ready")[0] == 503) == is_full)
+    wait_for("the disk's state", lambda: (node.request("GET", "/ready").status == 503) == is_full)
 
 
 class Balancer:
@@ -84,10 +87,7 @@ class Balancer:
 class FitnessTests(unittest.TestCase):
     def cluster(self, count):
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="martlet-", dir="/var/tmp"))
-        group = self.enterContext(Nodes(Path(folder)))
-        nodes = [group.add(f"node{number}") for number in range(1, count + 1)]
-        form_cluster(nodes, BINARIES, SETTINGS)
-        return nodes
+        return self.enterContext(Nodes(Path(folder), BINARIES, SETTINGS)).cluster(count)
 
     def replica_and_other(self, nodes, key):
         replicas = nodes[0].get(f"/v1/explain?key={key}")["replicas"]
@@ -111,7 +111,7 @@ class FitnessTests(unittest.TestCase):
         stale.stop()
         fill(range(5000, 35_000))
         other.call("HSET", "hash", "balance", 1000)
-        stale.start(BINARIES, SETTINGS)
+        stale.start()
         script = """
             local balance = (redis.call('HGET', KEYS[1], 'balance') or 0) + 1
             redis.call('HSET', KEYS[1], 'balance', balance)
@@ -136,7 +136,7 @@ class FitnessTests(unittest.TestCase):
         push(third, range(80_000))
         first.stop()
         push(third, range(80_000, 100_000))
-        first.start(BINARIES, SETTINGS)
+        first.start()
         second.stop()
         popped = [number_of(third.call("BRPOP", "queue", 1)[1]) for _ in range(200)]
         self.assertEqual(popped, list(range(200)))
@@ -205,7 +205,7 @@ class FitnessTests(unittest.TestCase):
                     with balancer.without(node):
                         node.stop()
                         time.sleep(5)
-                        node.start(BINARIES, SETTINGS)
+                        node.start()
                 full, _ = self.replica_and_other(nodes, "queue")
                 with balancer.without(full):
                     set_full(full, True)
@@ -228,4 +228,4 @@ class FitnessTests(unittest.TestCase):
 
 
 if __name__ == "__main__":
-    unittest.main(verbosity=2)
+    suites.main("tools/soak fitness", is_verbose=True)

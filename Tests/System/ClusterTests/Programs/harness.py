@@ -8,11 +8,14 @@ import os
 import subprocess
 import sys
 import tempfile
-import time
 from pathlib import Path
 
 COUNT = 100
 FOLDER = Path(__file__).parent
+
+# As part of `lib`, since this module has the same name as that package.
+sys.path.append(str(FOLDER.resolve().parents[3] / "tools"))
+from lib.harness import waiting
 
 
 def url():
@@ -26,10 +29,7 @@ def record(number):
 
 
 def wait_for(condition, what):
-    deadline = time.monotonic() + 90
-    while not condition():
-        assert time.monotonic() < deadline, f"timed out waiting for {what}"
-        time.sleep(0.05)
+    waiting.wait_for(what, condition)
 
 
 @contextlib.contextmanager

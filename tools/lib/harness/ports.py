@@ -3,6 +3,8 @@
 import atexit
 import socket
 
+HOST = "127.0.0.1"
+
 
 def reserve_port() -> int:
     """A port that the kernel assigns to no other socket until this process exits.
@@ -13,5 +15,5 @@ def reserve_port() -> int:
     holder = socket.socket()
     atexit.register(holder.close)
     holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-    holder.bind(("127.0.0.1", 0))
+    holder.bind((HOST, 0))
     return int(holder.getsockname()[1])
