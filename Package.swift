@@ -37,7 +37,8 @@ let cold = [
 ]
 /// Tests spend less time in these than it takes to optimize them.
 let coldInTests = [
-    "Following", "MartletClient", "MartletClientFoundation", "martlet-bench", "martlet-dump",
+    "AccessControl", "Following", "MartletClient", "MartletClientFoundation", "martlet-bench",
+    "martlet-dump",
 ]
 
 /// Flags that shorten the build of a target, except for packages.

@@ -83,8 +83,8 @@ public final class HTTPServer: Sendable {
         guard let daemon else { return }
         isStopping.open(())
         daemon.sweeper.shutdown()
-        // libmicrohttpd 0.9.75 dereferences a null pointer if it is stopped while a thread rejects a
-        // malformed request, so the threads must end first.
+        // libmicrohttpd 0.9.75 dereferences a null pointer if it is stopped while a thread rejects
+        // a malformed request, so the threads must end first.
         var waitedMs: UInt32 = 0
         while !connections.isEmpty, waitedMs < Self.farewellMsMax {
             if waitedMs >= Self.farewellMs { connections.sweep(nowMs: .max) }

@@ -138,11 +138,13 @@ public struct Configuration: Sendable, Equatable {
         listeners.lazy.compactMap(\.tcp).first ?? SocketAddress(host: "", port: 0)
     }
 
-    static let defaults = Configuration()
+    static let defaults = Configuration(resetting: Setting.all)
 
     /// Every setting at its default.
-    public init() {
-        for setting in Setting.all { setting.reset(in: &self) }
+    public init() { self = Self.defaults }
+
+    private init(resetting settings: [Setting]) {
+        for setting in settings { setting.reset(in: &self) }
     }
 }
 

@@ -60,7 +60,7 @@ extension Cluster {
     func submit(
         _ text: String, at index: Int, _ wanted: ConsistencyOverride = ConsistencyOverride()
     ) -> UInt64 {
-        submit(text.split(separator: " ").map { Array($0.utf8) }, at: index, wanted)
+        submit(text.utf8.split(separator: UInt8(ascii: " ")).map { Array($0) }, at: index, wanted)
     }
 
     /// Sends a command, lets happen what takes no time, and returns the answer.

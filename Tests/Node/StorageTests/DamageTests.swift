@@ -107,7 +107,7 @@ import Testing
         for (keys, size) in [(keys, 1), ((0..<100).map { [UInt8(2 * $0), 0] }, 5000)] {
             var batch = WriteBatch()
             for key in keys {
-                let value = (0..<size).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+                let value = random.bytes(count: size)
                 batch.put(key, value, in: .objects)
             }
             _ = try storage.write(batch, mayStall: true)

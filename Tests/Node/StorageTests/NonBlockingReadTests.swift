@@ -70,7 +70,7 @@ import Testing
         let storage = try scratch.open()
         defer { storage.close() }
         var random = SeededRandom(seed: 1)
-        let value = (0..<100_000).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        let value = random.bytes(count: 100_000)
         var batch = WriteBatch()
         batch.put([1], value, in: .objects)
         try storage.writeOrThrow(batch)

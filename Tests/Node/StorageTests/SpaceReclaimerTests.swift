@@ -12,9 +12,7 @@ import Testing
     private func value(_ number: Int) -> [UInt8] {
         // Does not compress.
         var random = SeededRandom(seed: UInt64(number))
-        var bytes: [UInt8] = []
-        for _ in 0..<100_000 / 8 { bytes.appendLittleEndian(random.next()) }
-        return bytes
+        return random.bytes(count: 100_000)
     }
 
     private func fill(_ storage: RocksDBStorage, _ family: Family = .objects) throws {

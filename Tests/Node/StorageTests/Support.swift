@@ -89,13 +89,13 @@ enum Damage {
 /// Keys that sort as their numbers do, and values that tell them apart.
 enum Sample {
     static func key(_ number: Int) -> [UInt8] {
-        (0..<8).map { UInt8(truncatingIfNeeded: number >> (56 - 8 * $0)) }
+        unsafe withUnsafeBytes(of: number.bigEndian) { unsafe Array($0) }
     }
 
     /// The first hundred bytes are such that no compressor shrinks them.
     static func value(_ number: Int, size: Int = 100) -> [UInt8] {
         var random = SeededRandom(seed: UInt64(number))
-        let head = (0..<min(size, 100)).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        let head = random.bytes(count: min(size, 100))
         return head + [UInt8](repeating: 7, count: size - head.count)
     }
 

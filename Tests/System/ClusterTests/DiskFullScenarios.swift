@@ -12,7 +12,7 @@ extension ClusterScenarios {
 
 extension ClusterScenarios.DiskFullScenarios {
     private static let mebibytes = 256
-    private static let value = [UInt8](repeating: 7, count: 1 << 20)
+    private static let valueSize = 1 << 20
 
     /// Writes values of a MiB until the node refuses one; the keys that it took.
     private func write(_ prefix: String, to node: Server, limit: Int) throws -> [String] {
@@ -20,14 +20,7 @@ extension ClusterScenarios.DiskFullScenarios {
         var keys: [String] = []
         while keys.count < limit {
             let key = "\(prefix):\(keys.count)"
-            // Not to be compressed.
-            var value = Self.value
-            for index in stride(from: 0, to: value.count, by: 8) {
-                let word = random.next()
-                for byte in 0..<8 {
-                    value[index + byte] = UInt8(truncatingIfNeeded: word >> (8 * byte))
-                }
-            }
+            let value = random.bytes(count: Self.valueSize)
             let reply = try node.call([Array("SET".utf8), Array(key.utf8), value])
             if reply.isError("DISKFULL") { return keys }
             guard reply == .ok else { throw Failure("SET answers \(reply)") }

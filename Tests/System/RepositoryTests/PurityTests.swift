@@ -16,7 +16,8 @@ import Testing
     @Test func `pure targets have no unsafe code`() {
         let words = /\bunsafe\b|\bUnsafe\w+/
         #expect(Self.safe.code(containing: ["unsafe", "Unsafe"], matching: words) == [])
-        #expect(Self.safe.code(containing: ["@unchecked", "withUnsafe", "@_"]) == [])
+        #expect(Self.safe.code(containing: ["@unchecked", "withUnsafe"]) == [])
+        #expect(Self.safe.code(containing: ["@_"], matching: /@_(?!exported\b)/) == [])
     }
 
     @Test func `pure targets read no clock`() {

@@ -22,10 +22,8 @@ import Testing
     }
 
     @Test func `tools/test gives the simulator and the fuzzer their seeds`() {
-        let lines = Repository.text("tools/test").split(separator: "\n")
-        for (program, option) in [
-            ("/martlet-sim\"", "--first-seed 1 "), ("tools/fuzz ", "--seed "),
-        ] {
+        let lines = Repository.text("tools/lib/testing/jobs.py").split(separator: "\n")
+        for (program, option) in [("/martlet-sim\"", "--first-seed"), ("\"tools/fuzz", "--seed")] {
             let calls = lines.filter { $0.contains(program) }
             #expect(!calls.isEmpty && calls.allSatisfy { $0.contains(option) }, "\(calls)")
         }

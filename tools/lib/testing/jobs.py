@@ -2,6 +2,7 @@
 
 import re
 import subprocess
+import sys
 from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
@@ -17,10 +18,12 @@ DETERMINISTIC = [
 ]
 # Their suites start servers, and a process runs one test of them at a time.
 SERIAL = ["ClusterTests.ClusterScenarios", "ServerTests.ProcessTests"]
-# The test program needs a second of CPU to start, so small suites share a job.
-SERIAL_TESTS_PER_JOB = 10
+# The test program needs half a second of CPU to start, so small suites share a job.
+SERIAL_TESTS_PER_JOB = 16
 # Add a seed with which tools/soak has found a fault.
 FUZZ_SEEDS = [1]
+# What a node otherwise executes itself again for. The nodes of the Python tools still do that.
+MALLOC = "GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.tcache_count=127"
 
 
 @dataclass(frozen=True)
@@ -29,6 +32,8 @@ class Job:
     command: list[str]
     # Whether it only gets the CPU time that other jobs leave.
     is_background: bool = False
+    # After this, it counts as hung. 0 is no limit.
+    seconds_max: int = 3600
 
 
 def output(command: list[str]) -> list[str]:
@@ -37,7 +42,8 @@ def output(command: list[str]) -> list[str]:
 
 
 def swift_tests(programs: Path) -> list[str]:
-    return [f"{programs}/martletPackageTests.xctest", "--testing-library", "swift-testing"]
+    program = f"{programs}/martletPackageTests.xctest"
+    return ["env", MALLOC, program, "--testing-library", "swift-testing"]
 
 
 def swift_jobs(programs: Path) -> list[Job]:
@@ -86,14 +92,15 @@ def tool_jobs(programs: Path) -> list[Job]:
     for suite in ("backups", "follow", "regions", "changes"):
         command = [f"tools/check-{suite}", *binaries]
         jobs += [Job(f"{suite}:{part}", [*command, part]) for part in output([*command, "--list"])]
-    fuzz = ["tools/fuzz", "--seconds", "20", "--program", f"{programs}/martlet"]
+    fuzz = ["tools/fuzz", "--seconds", "20", "--program", f"{programs}/martlet", "--seed"]
     return [
         *jobs,
+        Job("runner", [sys.executable, "-B", "-m", "testing.test_runner"]),
         Job("compat", ["tools/compat", "check", *binaries]),
         Job("package", ["tools/check-package", *binaries]),
         Job("dashboard", ["tools/dashboard", "test", *binaries]),
         Job("docs", ["tools/docs", "--check", *binaries]),
-        *(Job(f"fuzz:{seed}", [*fuzz, "--seed", str(seed)]) for seed in FUZZ_SEEDS),
+        *(Job(f"fuzz:{seed}", [*fuzz, str(seed)]) for seed in FUZZ_SEEDS),
         # The program itself. SimulatorTests runs most seeds.
         Job("martlet-sim", [f"{programs}/martlet-sim", "--first-seed", "1", "--seeds", "4"], True),
     ]

@@ -33,7 +33,7 @@ class Counts:
 def count(log: str, status: int) -> Counts:
     """A command that reports no number is one test. One that has run no test has failed."""
     totals = SWIFT_TOTAL.findall(log) + UNITTEST_TOTAL.findall(log)
-    # Swift Testing prints no total if its filter matches nothing, or if it crashes.
+    # Swift Testing prints no total if it crashes.
     total = sum(map(int, totals)) if totals or "Test run started" in log else 1
     skipped = len(SWIFT_SKIPPED.findall(log)) + sum(map(int, UNITTEST_SKIPPED.findall(log)))
     failed = len(SWIFT_FAILED.findall(log)) + len(set(UNITTEST_FAILED.findall(log)))
@@ -44,6 +44,8 @@ def count(log: str, status: int) -> Counts:
 
 def causes(log: str) -> list[str]:
     """The lines that say why a job has failed."""
+    if SWIFT_TOTAL.findall(log) == ["0"]:
+        return ["No test matches the selection."]
     # A backtrace ends with registers and libraries, so show how it begins.
     if crash := re.search(r"^.*Fatal error|^Thread .* crashed", log, re.MULTILINE):
         return log[crash.start():].splitlines()[:LINES_EACH_MAX]

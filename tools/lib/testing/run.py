@@ -13,7 +13,7 @@ from testing.jobs import ROOT, Job, swift_jobs, swift_tests, tool_jobs
 from testing.results import Counts, causes, count
 
 # Tests of real processes mostly wait.
-JOBS_PER_PROCESSOR = 3
+JOBS_PER_PROCESSOR = 2.5
 # Of each failed job, at the end of the run.
 CAUSE_LINES_MAX = 100
 
@@ -38,11 +38,12 @@ class Running:
         self.path = logs / job.name[:100]
         self.began = time.monotonic()
         priority = ["chrt", "--idle", "0"] if job.is_background else []
+        limit = ["timeout", "--verbose", "--kill-after=10", str(job.seconds_max)]
         with self.path.open("w") as log:
             # In a process group of its own, so that an interrupt reaches what it has started.
             self.process = subprocess.Popen(
-                priority + job.command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
-                process_group=0,
+                limit + priority + job.command, cwd=ROOT, stdin=subprocess.DEVNULL, stdout=log,
+                stderr=log, process_group=0,
             )
 
     def finish(self, status: int, cpu_seconds: float) -> Result:
@@ -85,21 +86,25 @@ def main() -> int:
     os.environ["NO_COLOR"] = "1"
     logs = programs / "test-logs"
     logs.mkdir(exist_ok=True)
-    print(f"Testing. Each job's output is shown when it ends, and is written to {logs}.", flush=True)
+    print(f"Testing. Each job's output goes to {logs}, and is shown when it ends.", flush=True)
 
     began = time.monotonic()
     if arguments.options:
-        jobs = [Job("selection", swift_tests(programs) + arguments.options)]
+        jobs = [Job("selection", swift_tests(programs) + arguments.options, seconds_max=0)]
     else:
         jobs = tool_jobs(programs) + swift_jobs(programs)
-    results = run(jobs, logs)
+    return report(run(jobs, logs), time.monotonic() - began)
 
+
+def report(results: list[Result], seconds: float) -> int:
+    """Prints the summary, and returns the exit status."""
     print("", *sorted(results, key=lambda result: result.seconds), sep="\n")
     for result in results:
         if result.counts.failed:
-            print(f"\nWhy {result.job.name} failed:", *causes(result.log)[:CAUSE_LINES_MAX], sep="\n")
+            print(f"\nWhy {result.job.name} failed:")
+            print(*causes(result.log)[:CAUSE_LINES_MAX], sep="\n")
     total = sum((result.counts for result in results), Counts())
-    print(f"\nTesting took {time.monotonic() - began:.0f} s.")
+    print(f"\nTesting took {seconds:.0f} s.")
     if not total.passed and not total.failed:
         print("No test has run: all that were selected are skipped.")
     print(total)

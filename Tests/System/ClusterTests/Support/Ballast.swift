@@ -11,7 +11,7 @@ struct Ballast {
     /// Values are cut out of this: storage cannot make them smaller, and they cost little to make.
     private static let noise: [UInt8] = {
         var random = SeededRandom(seed: 1)
-        return (0..<256 << 10).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+        return random.bytes(count: 256 << 10)
     }()
 
     let keys: [String]

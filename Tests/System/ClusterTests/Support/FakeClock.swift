@@ -25,6 +25,8 @@ final class FakeClock {
             "/usr/bin/env", "LD_PRELOAD=\(Self.library)", "FAKETIME_TIMESTAMP_FILE=\(file)",
             // A wrong clock changes no file's times: by these a node knows its own directory.
             "NO_FAKE_STAT=1", "FAKETIME_DONT_FAKE_MONOTONIC=1", "FAKETIME_CACHE_DURATION=1",
+            // Otherwise every thread in a timed wait spins.
+            "FAKETIME_FORCE_MONOTONIC_FIX=0",
         ]
     }
 }

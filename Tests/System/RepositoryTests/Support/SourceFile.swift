@@ -24,7 +24,7 @@ struct SourceFile {
     var isSanitizerLock: Bool { path.hasSuffix("/SeenMutex.swift") }
 
     private static func imports(in lines: Lines) -> [(module: String, line: Int)] {
-        let pattern = /^(?:@?[a-z]+ )*import (?:struct )?(\w+)/
+        let pattern = /^(?:@?[a-z_]+ )*import (?:struct )?(\w+)/
         return lines.indices(containing: ["import "]).compactMap { index in
             guard let match = lines[index].firstMatch(of: pattern) else { return nil }
             return (folder(ofModule: String(match.1)), index + 1)
