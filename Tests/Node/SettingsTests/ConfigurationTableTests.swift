@@ -77,10 +77,12 @@ import Testing
         #expect([1, 2, 8, 64].map(configuration.backgroundThreadCount) == [2, 2, 4, 8])
     }
 
-    @Test(arguments: [
+    private static let rates: [(String?, String, Int)] = [
         (nil, "auto", 1 << 30), ("127mb", "auto", 127 << 20), ("2gb", "AUTO", 2 << 30),
         (nil, "5mb", 5 << 20), ("20mb", "3gb", 3 << 30),
-    ])
+    ]
+
+    @Test(arguments: rates)
     func `idle streams follow a lowered background rate`(
         background: String?, stream: String, rate: Int
     ) throws {

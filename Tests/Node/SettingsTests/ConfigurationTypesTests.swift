@@ -4,13 +4,15 @@ import Testing
 @testable import MartletSettings
 
 @Suite struct ConfigurationTypesTests {
-    @Test(arguments: [
+    private static let sizes: [(String, Int)] = [
         ("1", 1), ("1k", 1000), ("1kb", 1024), ("1KB", 1024), ("2m", 2_000_000), ("2Mb", 2 << 20),
         ("3g", 3_000_000_000), ("3gb", 3 << 30), ("1tb", 1 << 40), ("7b", 7),
         ("256MiB", 256 << 20), ("1Gi", 1 << 30), ("1.5gb", 3 << 29), ("0.1kb", 102),
         ("1 mb", 1 << 20),
         ("+5", 5),
-    ])
+    ]
+
+    @Test(arguments: sizes)
     func `bytes take Redis' units`(text: String, bytes: Int) {
         #expect(ByteSize(0...Int.max).parse(text) == bytes)
     }

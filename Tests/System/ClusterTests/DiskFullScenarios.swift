@@ -38,7 +38,7 @@ extension ClusterScenarios.DiskFullScenarios {
     @Test func `on a full disk reads and deletes go on, and writes once there is space`() throws {
         let cluster = try Cluster(nodes: 0)
         var disk: SmallDisk?
-        let node = try cluster.add(["request-timeout-ms": "1000"]) {
+        let node = try cluster.add {
             disk = try SmallDisk(of: $0, mebibytes: Self.mebibytes)
         }
         #expect(try node.call("SET", "small", "1") == .ok)

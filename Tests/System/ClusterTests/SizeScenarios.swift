@@ -41,7 +41,7 @@ extension ClusterScenarios.SizeScenarios {
     }
 
     @Test func `two nodes hold everything twice, and one of them alone refuses`() throws {
-        let cluster = try Cluster(nodes: 2, ["request-timeout-ms": "1000"])
+        let cluster = try Cluster(nodes: 2)
         for index in 0..<20 {
             #expect(try cluster[index % 2].call("SET", "key \(index)", "\(index)") == .ok)
         }

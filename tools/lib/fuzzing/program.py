@@ -65,7 +65,7 @@ def parse(arguments):
         options.seed = random.SystemRandom().randrange(1 << 32)
     if options.seconds is None:
         options.seconds = 60 if options.commands == sys.maxsize else math.inf
-    for name in ("seconds", "clients", "nodes", "patience"):
+    for name in ("seconds", "commands", "clients", "nodes", "patience"):
         if getattr(options, name) <= 0:
             parser.error(f"'--{name}' must be more than 0")
     return options
