@@ -90,10 +90,16 @@ extension ClusterScenarios.AnyAddressScenarios {
             try last.call("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster").items == nil
         }
         try waitForTick()
+        #expect(try listener.call("PING").items?.first == .bulk("pong"))
         try cluster[1].start()
-        #expect(
-            try listener.receive().items?.last?.text
-                == "mymaster 127.0.0.1 \(cluster[0].port) 127.0.0.1 \(cluster[1].port)")
+        // With a quorum again, it may name itself while the restarted node catches up.
+        var master = "127.0.0.1 \(cluster[0].port)"
+        try wait(for: "a switch to the restarted node") {
+            let event = try #require(try listener.receive().items?.last?.text)
+            try #require(event.hasPrefix("mymaster \(master) "), "\(event)")
+            master = event.split(separator: " ").suffix(2).joined(separator: " ")
+            return master == "127.0.0.1 \(cluster[1].port)"
+        }
     }
 
     @Test func `an ACL file is imported whole or not at all`() throws {
