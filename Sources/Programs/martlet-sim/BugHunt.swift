@@ -8,12 +8,12 @@ internal import Synchronization
 struct BugHunt: Sendable {
     /// How one bug fared.
     private enum Outcome: Sendable {
-        case caught(PlantedBug.Catch)
+        case caught(BugSearch.Catch)
         case missed
         case trouble(String)
     }
 
-    private let bugs: [PlantedBug]
+    private let bugs: [BugSearch]
     private let firstSeed: UInt64
     private let kind: RunKind?
     private let recordPath: String?
@@ -24,14 +24,14 @@ struct BugHunt: Sendable {
         if let name = options.bug {
             bugs = [try Self.bug(named: name)]
         } else {
-            bugs = PlantedBug.all
+            bugs = BugSearch.all
         }
         firstSeed = options.firstSeed ?? 1
         kind = options.kind
         recordPath = options.recordPath
         var record = try recordPath.map(SeedRecord.read) ?? SeedRecord()
         record.seeds = record.seeds.filter { entry in
-            PlantedBug.all.contains { $0.name == entry.key }
+            BugSearch.all.contains { $0.name == entry.key }
         }
         recorded = record
     }
@@ -43,10 +43,10 @@ struct BugHunt: Sendable {
                 + "tools/build --profile soak martlet-sim")
     }
 
-    static func bug(named name: String) throws(Failure) -> PlantedBug {
+    static func bug(named name: String) throws(Failure) -> BugSearch {
         try checkBuild()
-        guard let bug = PlantedBug.all.first(where: { $0.name == name }) else {
-            let names = PlantedBug.all.map(\.name).joined(separator: ", ")
+        guard let bug = BugSearch.all.first(where: { $0.name == name }) else {
+            let names = BugSearch.all.map(\.name).joined(separator: ", ")
             throw .usage("there is no such bug; there are \(names)")
         }
         return bug
@@ -86,7 +86,7 @@ struct BugHunt: Sendable {
         }
 
         /// Writes the file at once, so that an interrupted search keeps what it has found.
-        func save(_ seed: UInt64, of bug: PlantedBug, to path: String) throws {
+        func save(_ seed: UInt64, of bug: BugSearch, to path: String) throws {
             try record.withLock {
                 $0.seeds[bug.name] = seed
                 try $0.write(to: path)
@@ -104,9 +104,9 @@ struct BugHunt: Sendable {
         var all: [Outcome] { found.withLock { $0.map { $0 ?? .missed } } }
     }
 
-    private func outcome(of bug: PlantedBug, _ outcomes: Outcomes) -> Outcome {
+    private func outcome(of bug: BugSearch, _ outcomes: Outcomes) -> Outcome {
         do {
-            let caught = try bug.hunt(
+            let caught = try bug.run(
                 firstSeed: firstSeed, in: kind, tryingFirst: recorded.seeds[bug.name])
             guard let caught else { return .missed }
             if let recordPath { try outcomes.save(caught.seed, of: bug, to: recordPath) }
@@ -118,7 +118,7 @@ struct BugHunt: Sendable {
 
     // MARK: Telling
 
-    private func progress(of bug: PlantedBug, _ outcome: Outcome) -> String {
+    private func progress(of bug: BugSearch, _ outcome: Outcome) -> String {
         switch outcome {
         case .caught(let caught): "\(bug.name) found, seeds: \(caught.seeds)"
         case .missed: "\(bug.name) NOT FOUND, seeds: \(bug.seedsMax)"

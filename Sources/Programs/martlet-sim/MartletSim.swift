@@ -62,11 +62,10 @@ internal import MartletSimulator
     }
 
     private static func simulate(
-        _ seed: UInt64, _ options: Options, with bug: PlantedBug? = nil, eventsMax: Int = 0
+        _ seed: UInt64, _ options: Options, with bug: BugSearch? = nil, eventsMax: Int = 0
     ) throws(Failure) -> SimulationResult {
         do {
-            if let bug { return try bug.run(seed: seed, eventsMax: eventsMax) }
-            return try options.run(seed, eventsMax: eventsMax)
+            return try (bug?.spec ?? options.spec).run(seed, eventsMax: eventsMax)
         } catch {
             throw .failed("seed \(seed): \(error)")
         }

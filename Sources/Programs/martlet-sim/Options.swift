@@ -191,9 +191,7 @@ struct Options: Sendable, Equatable {
 }
 
 extension Options {
-    private static let emphases = [
-        "--races", "--linearizable", "--queries", "--atomicity", "--regions",
-    ]
+    private static let emphases = RunSpec.Emphasis.allCases.map { "--" + $0.rawValue }
 
     private var emphasisConflicts: [(String, String)] {
         guard let emphasis else { return [] }
@@ -202,15 +200,8 @@ extension Options {
         }
     }
 
-    /// Runs a seed without an injected bug.
-    func run(_ seed: UInt64, eventsMax: Int = 0) throws -> SimulationResult {
-        switch emphasis {
-        case "--races": try SimulationResult(racing: seed, eventsMax: eventsMax)
-        case "--linearizable": try SimulationResult(logging: seed, eventsMax: eventsMax)
-        case "--queries": try SimulationResult(querying: seed, eventsMax: eventsMax)
-        case "--atomicity": try SimulationResult(transacting: seed, eventsMax: eventsMax)
-        case "--regions": try SimulationResult(acrossRegions: seed, eventsMax: eventsMax)
-        default: try SimulationResult(running: seed, eventsMax: eventsMax)
-        }
+    /// Runs without an injected bug.
+    var spec: RunSpec {
+        RunSpec(emphasis.flatMap { .init(rawValue: String($0.dropFirst(2))) })
     }
 }

@@ -52,7 +52,7 @@ final class Soak: Sendable {
     private func work() {
         while let seed = take() {
             do {
-                let result = try options.run(seed)
+                let result = try options.spec.run(seed)
                 state.withLock { $0.totals.add(result) }
             } catch {
                 state.withLock { $0.totals.troubles.append("seed \(seed): \(error)") }

@@ -85,6 +85,17 @@ extension Cluster {
         }
     }
 
+    func sweepAll() { for node in nodes { sweep(node.index) } }
+
+    /// Whether the node runs, and no running node suspects it.
+    func isSeenAlive(_ node: Machine) -> Bool {
+        node.isRunning
+            && nodes.allSatisfy {
+                $0 === node || !$0.isRunning
+                    || $0.process?.detector.liveness(of: node.number) == .alive
+            }
+    }
+
     /// Sweeps only the records that still have an expired payload. Returns whether there are any.
     func sweepExpired() -> Bool {
         var isFound = false

@@ -68,7 +68,7 @@ extension Cluster {
         }
         for shard in shards { shard.cells = self[index].disk.intactCells }
         self[index].life += 1
-        reigns.note(topology, atNs: timeNs)
+        epochs.note(topology, atNs: timeNs)
         recover(index, topology)
         self[index].process = Process(
             shards: shards,
@@ -332,7 +332,7 @@ extension Cluster {
             return
         }
         ledger.noteFlush(topology.flushStamp)
-        reigns.note(topology, atNs: timeNs)
+        epochs.note(topology, atNs: timeNs)
         self[index].process?.shards[shard].topology = topology
         self[index].process?.shards[shard].rules = rules(of: topology)
         self[index].process?.sessions.hosts[shard].desk.follow(rules(of: topology))

@@ -72,7 +72,7 @@ final class Cluster {
     var placement: PlacementTable
     private(set) var counts = ReplicaCounts.uniform
     /// All that some node has served by, ascending.
-    var reigns = Reigns()
+    var epochs = TopologyHistory()
     var weather: Weather
     var random: SeededRandom
     /// Since the beginning of the run.
@@ -150,6 +150,12 @@ final class Cluster {
 
     /// Those that were not removed.
     var members: [Machine] { nodes.filter { !$0.isRetired } }
+
+    /// Those of the running members.
+    var shards: [Process.Shard] { nodes.flatMap { $0.process?.shards ?? [] } }
+
+    /// Those of all shards, in all incarnations.
+    var allCounters: [ShardCounters] { pastCounters + shards.map(\.plane.counters) }
 
     /// Who should hold what is what this topology says.
     func follow(_ topology: Topology) {

@@ -33,5 +33,9 @@ extension SeededRandom {
         ms == 0 ? 0 : UInt64.random(in: 0...UInt64(ms) * 1_000_000, using: &self)
     }
 
+    mutating func pick<Value>(_ values: [Value]) -> Value {
+        values[Int.random(in: values.indices, using: &self)]
+    }
+
     mutating func happens(oneIn count: Int?) -> Bool { count.map { oneIn($0) } ?? false }
 }

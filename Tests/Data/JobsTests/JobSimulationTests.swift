@@ -5,14 +5,16 @@ import Testing
 
 @Suite struct JobSimulationTests {
     @Test func `a job sees each acknowledged write once, under faults and moves`() throws {
-        let results = try (1...8).map { try SimulationResult(querying: $0) }
+        let results = try (1...8).map { try RunSpec(.queries).run($0) }
         #expect(results.flatMap(\.findings) == [])
         #expect(results.count { $0.exercise.checks[Rule.jobsWhole.rawValue] > 0 } >= 4)
     }
 
     @Test func `the check notices a job that reads one replica`() throws {
+        var spec = RunSpec(.queries)
+        spec.needs.append(.fastJobs)
         let isNoticed = try (UInt64(1)...40).contains { seed in
-            try SimulationResult(running: seed, with: .emphasis([.jobs, .fastJobs])).findings
+            try spec.run(seed).findings
                 .contains { $0.text.contains("has seen") }
         }
         #expect(isNoticed)

@@ -12,7 +12,7 @@ import Testing
 
     private static func result(_ seed: UInt64) throws -> SimulationResult {
         if let known = results.withLock({ $0[seed] }) { return known }
-        let result = try SimulationResult(running: seed)
+        let result = try RunSpec().run(seed)
         results.withLock { $0[seed] = result }
         return result
     }
@@ -32,7 +32,7 @@ import Testing
     @Test(arguments: [1003, 1 << 40] as [UInt64])
     func `a seed gives the same run, with its events or without`(seed: UInt64) throws {
         let one = try Self.result(seed)
-        let traced = try SimulationResult(running: seed, eventsMax: 100)
+        let traced = try RunSpec().run(seed, eventsMax: 100)
         #expect(one.fingerprint == traced.fingerprint)
         #expect(one.exercise == traced.exercise)
         #expect(traced.events.count == 100)

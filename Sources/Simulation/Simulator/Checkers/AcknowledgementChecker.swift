@@ -49,11 +49,11 @@ final class AcknowledgementChecker: Checker {
         var epoch = dots.compactMap { scene.cluster.ledger.fact(operation.key, $0)?.origin.epoch }
             .min()
         // A write uses the replicas of the read before it, which may have had the former scope.
-        if scene.cluster.reigns.haveRegionsChanged(since: operation) {
+        if scene.cluster.epochs.haveRegionsChanged(since: operation) {
             epoch = min(epoch ?? 0, operation.epoch)
         }
         var lack: String?
-        for topology in scene.cluster.reigns.topologies(fromEpoch: epoch ?? 0) {
+        for topology in scene.cluster.epochs.topologies(fromEpoch: epoch ?? 0) {
             lack = self.lack(of: operation, dots, by: topology, in: scene.cluster)
             if lack == nil { return }
             // A hint for a lost member goes to a replica that may have the write already.

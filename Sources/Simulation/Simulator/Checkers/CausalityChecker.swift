@@ -22,7 +22,7 @@ final class CausalityChecker: Checker {
             noteExpiry(in: object, key, nowMs: scene.cluster.now(node).wallMs)
             checkPairs(node, key, object, scene)
         case .healed:
-            for key in scene.history.keys where Workload.Kind(of: key) != .counter {
+            for key in scene.history.keys where StringClients.Kind(of: key) != .counter {
                 if let object = scene.cluster.settled(key) { checkGone(key, object, scene) }
             }
         default: break

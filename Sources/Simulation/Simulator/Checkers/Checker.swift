@@ -1,4 +1,5 @@
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletRecords
 
 /// One rule that must hold in every run, whatever goes wrong.
@@ -30,6 +31,7 @@ public struct Finding: Sendable, Equatable {
 /// What checkers look at, and where they say what they have found.
 final class Scene {
     let cluster: Cluster
+    var random = SeededRandom(seed: 0)
     var history = History()
     var damage = Damage()
     var losses: LossGuard
@@ -69,6 +71,34 @@ final class Scene {
 
     func add(_ finding: Finding) {
         if findings.count < Self.findingsMax { findings.append(finding) }
+    }
+
+    /// Whether a rule is broken, including those that the cluster checks itself.
+    var isBroken: Bool {
+        for text in exchange(&cluster.violations, with: []) { fail(.wellFormedProtocol, text) }
+        for (promise, text) in cluster.agreement.takeViolations() { fail(promise.rule, text) }
+        return !findings.isEmpty
+    }
+
+    /// Waits until `obstacle` returns nil. Otherwise the rule is broken, and this returns false.
+    @discardableResult
+    func wait(_ rule: Rule, msMax: UInt64, while obstacle: () -> String?) -> Bool {
+        if cluster.wait(msMax: msMax, stepMs: 50, until: { obstacle() == nil }) { return true }
+        if !cluster.isBroken, let text = obstacle() { fail(rule, text) }
+        return false
+    }
+
+    /// Repeats an operator's request until it has taken effect, and returns whether it has in time.
+    func retry(
+        _ name: String, msMax: UInt64, everyMs: UInt64 = 1000, request: () -> Void,
+        until isDone: () -> Bool
+    ) -> Bool {
+        for _ in 0..<msMax / everyMs where !cluster.isBroken {
+            request()
+            if cluster.wait(msMax: everyMs, stepMs: 50, until: isDone) { return true }
+        }
+        if !cluster.isBroken { fail(.everythingWorksAgain, "\(name) does not complete") }
+        return false
     }
 
     func isSpoilt(_ key: [UInt8]) -> Bool { spoilt.contains(key) }

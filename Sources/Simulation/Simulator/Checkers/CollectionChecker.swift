@@ -187,7 +187,7 @@ final class CollectionChecker: Checker {
         else {
             return false
         }
-        let counts = scene.cluster.reigns.replicaCounts(of: later.key, since: nil)
+        let counts = scene.cluster.epochs.replicaCounts(of: later.key, since: nil)
         let n = counts.lowerBound
         return counts.count == 1
             && earlier.consistency.bounded(by: n).pw + later.consistency.bounded(by: n).pr > n

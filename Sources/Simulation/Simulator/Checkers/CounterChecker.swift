@@ -10,7 +10,9 @@ final class CounterChecker: Checker {
 
     func observe(_ observation: Observation, in scene: Scene) {
         guard case .healed = observation else { return }
-        for key in scene.history.keys where Workload.Kind(of: key) == .counter { check(key, scene) }
+        for key in scene.history.keys where StringClients.Kind(of: key) == .counter {
+            check(key, scene)
+        }
     }
 
     private func check(_ key: ObjectKey, _ scene: Scene) {

@@ -39,7 +39,7 @@ final class DurabilityChecker: Checker {
 
     private func isExcused(_ operation: History.Operation, _ scene: Scene) -> Bool {
         // A key may have had fewer replicas when it was written than in the end.
-        let counts = scene.cluster.reigns.replicaCounts(of: operation.key, since: operation)
+        let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: operation)
         let required = operation.consistency.bounded(by: counts.lowerBound)
         func lost(durableOnly: Bool) -> Int {
             scene.damage.nodeCount(

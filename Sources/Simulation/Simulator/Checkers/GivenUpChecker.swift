@@ -29,7 +29,7 @@ final class GivenUpChecker: Checker {
         if operation.isRefused { return checkStored(value, ofRefused: operation, scene) }
         // Clients with pipelines also write again what is there, by APPEND and the like: those are
         // judged by what they read.
-        guard Workload.Kind(of: operation.key) != nil else {
+        guard StringClients.Kind(of: operation.key) != nil else {
             return scene.excuse(self, .ambiguousWrite)
         }
         cases += 1
@@ -51,7 +51,7 @@ final class GivenUpChecker: Checker {
 
     private func checkStored(_ value: [UInt8], ofRefused write: History.Operation, _ scene: Scene) {
         let hasOtherWriter =
-            Workload.Kind(of: write.key) == nil
+            StringClients.Kind(of: write.key) == nil
             && scene.history.operations(on: write.key).contains { other in
                 other.number != write.number && !other.isRefused && Self.mayWrite(other, value)
             }

@@ -37,7 +37,7 @@ final class HandoffChecker: Checker {
     }
 
     private func replicasAdded(since write: History.Operation, _ scene: Scene) -> Int {
-        let counts = scene.cluster.reigns.replicaCounts(of: write.key, since: write)
+        let counts = scene.cluster.epochs.replicaCounts(of: write.key, since: write)
         return min(counts.upperBound, scene.replicas(of: write.key).count) - counts.lowerBound
     }
 

@@ -20,7 +20,7 @@ struct Health {
         _ cluster: Cluster, _ damage: Damage, hasFaults: Bool, hasCrashes: Bool = false
     ) {
         defer { sampledNs = cluster.timeNs }
-        let shards = cluster.nodes.flatMap { $0.process?.shards ?? [] }
+        let shards = cluster.shards
         // Without one of two replicas there is no quorum, and commands run key by key.
         let lacksQuorum = replicasMin < 3 && cluster.nodes.contains { damage.isLost($0.index) }
         if hasFaults || lacksQuorum || !cluster.weather.keepsOrder || cluster.hasLockTimeouts {

@@ -43,7 +43,7 @@ final class MonotonicReadChecker: Checker {
             guard !isDamaged(operation, scene) else {
                 return scene.excuse(self, .copyLost)
             }
-            let counts = scene.cluster.reigns.replicaCounts(of: operation.key, since: nil)
+            let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: nil)
             guard counts.count == 1 else {
                 return scene.excuse(self, .replicationFactorChanged)
             }
@@ -121,7 +121,7 @@ final class MonotonicReadChecker: Checker {
         // In other reads the repair comes after the answer.
         guard asked.r > primaries / 2 else { return scene.excuse(self, .minorityRead) }
         let operations = scene.history.operations(on: read.key)
-        if read.overlaps(scene.cluster.reigns.unverifiedWritePeriods(operations)) {
+        if read.overlaps(scene.cluster.epochs.unverifiedWritePeriods(operations)) {
             return scene.excuse(self, .failedWriteDuringMove)
         }
         raise(read.key, context, heldBy: asked.pr, primaries)

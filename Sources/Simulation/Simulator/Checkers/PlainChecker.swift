@@ -74,8 +74,8 @@ final class PlainChecker: Checker {
         let operations = scene.history.operations(on: key)
         // A later operation's node may still use an earlier topology.
         let oldest = operations.min { $0.epoch < $1.epoch }
-        let replicas = scene.cluster.reigns.replicaCounts(of: key, since: oldest)
-        let periods = scene.cluster.reigns.unverifiedWritePeriods(operations)
+        let replicas = scene.cluster.epochs.replicaCounts(of: key, since: oldest)
+        let periods = scene.cluster.epochs.unverifiedWritePeriods(operations)
         let areSeparate = scene.hasSeparateQuorums(key)
         return operations.map { operation in
             var record = record(of: operation, replicas, scene)
@@ -98,7 +98,7 @@ final class PlainChecker: Checker {
         let replicas = scene.quorumSize(of: key)
         let outlivesDisk = scene.history.operations(on: key).allSatisfy { operation in
             // A region may have been added since.
-            let then = scene.cluster.reigns.topologies(since: operation).first
+            let then = scene.cluster.epochs.topologies(since: operation).first
             let count = min(replicas, then?.quorumSize(of: key, at: 1) ?? .max)
             return operation.consistency.bounded(by: count).w > 1
         }

@@ -19,19 +19,19 @@ final class ReadChecker: Checker {
         else { return }
         switch (operation.name, reply) {
         case ("GET", .bulk(let value))
-        where Workload.Kind(of: operation.key)?.holdsWrittenValues ?? false:
+        where StringClients.Kind(of: operation.key)?.holdsWrittenValues ?? false:
             cases += 1
             scene.shares.noteJudged(number, by: name)
             checkWritten(value, operation, scene)
         case ("DEXPORT", .bulk(let record))
-        where Workload.Kind(of: operation.key)?.holdsWrittenValues ?? false:
+        where StringClients.Kind(of: operation.key)?.holdsWrittenValues ?? false:
             guard let object = try? Object(decoding: record) else {
                 return scene.fail(self, "\(operation.text) exported a record that cannot be read")
             }
             cases += 1
             scene.shares.noteJudged(number, by: name)
             for value in object.siblings(nowMs: 0) { checkWritten(value, operation, scene) }
-        case ("DGET", .array(let parts)) where Workload.Kind(of: operation.key) == .siblings:
+        case ("DGET", .array(let parts)) where StringClients.Kind(of: operation.key) == .siblings:
             cases += 1
             scene.shares.noteJudged(number, by: name)
             checkSiblings(parts, operation, scene)
@@ -152,6 +152,6 @@ extension Scene {
             return seen.contains(earlier)
         }
         if fact.beside.contains(earlier) { return nil }
-        return fact.value == nil && Workload.Kind(of: key) == .siblings ? nil : true
+        return fact.value == nil && StringClients.Kind(of: key) == .siblings ? nil : true
     }
 }

@@ -15,8 +15,8 @@ final class RefusalChecker: Checker {
         let line = ErrorLine(text)
         let words = "\(line.code) \(line.message)".split(separator: " ")
         guard words.first == "NOQUORUM", words.count > 4 else { return }
-        guard !scene.cluster.reigns.hasMoved(since: operation),
-            !scene.cluster.reigns.haveRegionsChanged(since: operation)
+        guard !scene.cluster.epochs.hasMoved(since: operation),
+            !scene.cluster.epochs.haveRegionsChanged(since: operation)
         else {
             return scene.excuse(self, .partitionMoved)
         }
@@ -42,7 +42,7 @@ final class RefusalChecker: Checker {
         of operation: History.Operation, ofPrimaries: Bool, _ scene: Scene
     ) -> [Int] {
         let asked = operation.consistency
-        let counts = scene.cluster.reigns.replicaCounts(of: operation.key, since: operation)
+        let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: operation)
         let isRead = operation.name == "GET" || operation.name == "DGET"
         return ([asked] + counts.map(asked.bounded)).flatMap { numbers in
             ofPrimaries

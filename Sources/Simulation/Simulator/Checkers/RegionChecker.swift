@@ -55,12 +55,12 @@ final class RegionChecker: Checker {
     }
 
     private static func homes(of write: History.Operation, _ scene: Scene) -> Set<String>? {
-        let local = scene.cluster.reigns.topologies(since: write).filter {
+        let local = scene.cluster.epochs.topologies(since: write).filter {
             $0.isLocal(write.key) && !$0.isChangingScope(of: write.key)
                 && !$0.isInJoiningRegion(write.node)
         }
         guard !local.isEmpty, write.consistency.quorums.w != .each else { return nil }
-        return Set(scene.cluster.reigns.topologies(since: write).map { $0.home(of: write.node) })
+        return Set(scene.cluster.epochs.topologies(since: write).map { $0.home(of: write.node) })
     }
 
     private func check(_ read: History.Operation, _ reply: Reply, _ scene: Scene) {
@@ -70,7 +70,7 @@ final class RegionChecker: Checker {
             for case .bulk(let element) in items { elements.insert(element) }
         default: return scene.fail(self, "\(read.text) was answered in another form")
         }
-        let topologies = scene.cluster.reigns.topologies(since: read)
+        let topologies = scene.cluster.epochs.topologies(since: read)
         let homes = Set(topologies.map { $0.home(of: read.node) })
         // A change of scope waits for the topology of every member that may store data.
         let node = scene.cluster[read.node]
@@ -137,7 +137,7 @@ final class RegionChecker: Checker {
         // The reads of a region that is being added or removed can miss the addition.
         return [add, removal].allSatisfy { $0.consistency.quorums.w == .each }
             && add.isAcknowledged && add.endedNs ?? .max < removal.startedNs
-            && scene.cluster.reigns.topologies(since: add).allSatisfy {
+            && scene.cluster.epochs.topologies(since: add).allSatisfy {
                 $0.regions.all.allSatisfy { $0.state == .serving }
             }
     }

@@ -77,7 +77,7 @@ final class RemovalChecker: Checker {
     }
 
     private func checkReplaced(_ scene: Scene) {
-        for key in scene.history.keys where Workload.Kind(of: key) == .siblings {
+        for key in scene.history.keys where StringClients.Kind(of: key) == .siblings {
             guard let object = scene.cluster.settled(key) else { continue }
             if scene.excuses(self, .contextPruned, if: scene.mayBePruned(key)) { continue }
             var replaced = CausalContext()

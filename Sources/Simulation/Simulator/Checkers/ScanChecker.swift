@@ -25,7 +25,7 @@ final class ScanChecker: Checker {
         let judge = ScanJudge(PlainChecker.rules(for: key, scene))
         let records = PlainChecker.records(of: key, scene)
         let damagedNs = PlainChecker.strictUntilNs(key, scene)
-        let counts = scene.cluster.reigns.replicaCounts(of: key, since: nil)
+        let counts = scene.cluster.epochs.replicaCounts(of: key, since: nil)
         for var scan in scans {
             // A majority of n has become one of all replicas of a global key.
             if scene.cluster.options.regions != nil, counts.count == 1 {

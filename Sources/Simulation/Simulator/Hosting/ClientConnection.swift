@@ -49,6 +49,8 @@ final class ClientConnection: ClientStream {
     /// Commands that the client has sent and has no reply to.
     var openCount: Int { commands.count - answeredCount }
 
+    var isBusy: Bool { !isBroken && openCount > 0 }
+
     func send(_ command: Command) {
         commands.append(command)
         ReplyEncoder(version: .two).encode(.array(command.words.map { .bulk($0) }), into: &unread)

@@ -37,7 +37,7 @@ final class HotKey {
 
     /// A tombstone beside the counter is purged. Returns whether the run can show that.
     func checkPurge() -> Bool {
-        let shards = cluster.members.flatMap { $0.process?.shards ?? [] }
+        let shards = cluster.shards
         // A flush moves timestamps ahead, and a purge waits for the clock to pass them.
         let aheadMs = shards.map(\.plane.maintenanceStatus.stampsAheadMs).max() ?? 0
         guard UInt64(cluster.options.purgeRestMs) + aheadMs < Self.purgeMsMax / 3, !scene.mayPrune

@@ -37,13 +37,13 @@ extension Plan {
     /// Whether operators move partitions or change scopes.
     var changesTopology: Bool { movesPartitions || regions?.changesTopology == true }
 
-    mutating func drawRegions(_ mistake: Mistake, isForced: Bool) {
+    mutating func drawRegions() {
         var random = SeededRandom(seed: options.seed ^ 0x7265_6769_6F6E_7321)
         let isDrawn =
             random.oneIn(Self.regionsOneIn) && options.seed >= Self.firstSeedWithRegions
-            && storm == nil && options.builds == nil && !mistake.isAboutBug
-        let needs = mistake.needs
-        guard isDrawn || isForced || needs.contains(.regions) else { return }
+            && !isRaftOnly && options.builds == nil && !spec.isBugSearch
+        let needs = spec.needs
+        guard isDrawn || spec.forcesRegions || needs.contains(.regions) else { return }
         var plan = drawChanges(&random)
         if needs.contains(.regions) {
             plan.fate = needs.contains(.regionRemoval) ? .removed : .stays
@@ -65,7 +65,7 @@ extension Plan {
             options.consistency.timeoutMs, UInt32(8 * layout.delayMs + 100))
         // Keyspaces cannot have an n of their own, and the second part assumes one replica set.
         keyspaces = KeyspacePlan(seed: options.seed, replicas: options.n)
-        hasSecondPart = false
+        flushesAndReshapes = false
         if !hasOnlySessions, random.oneIn(3) { options.bounds.lingering = 8 }
         if options.bounds.lingering ?? .max < 8 { plan.hasHotKey = false }
         // Each write and comparison costs two or three times as much.
@@ -142,15 +142,5 @@ extension Plan {
             + "\(regions.changesScopes ? " and changing" : ""), \(clients), "
             + "sessions' w \(layout.sessionWrites), the last \(regions.fate.rawValue); "
             + "faults: \(regions.faults.map(\.rawValue).joined(separator: ", "))"
-    }
-}
-
-extension Mistake {
-    /// Whether the run looks for an injected bug, or is the control of one that does.
-    fileprivate var isAboutBug: Bool {
-        switch self {
-        case .none, .emphasis: false
-        case .ofShards, .ofLog, .avoided: true
-        }
     }
 }

@@ -4,7 +4,7 @@ internal import MartletMembership
 internal import MartletPlacement
 
 /// What a run with regions has besides: their faults, operators, clients and checkers.
-final class RegionRun {
+final class RegionRun: Workload {
     /// How long the healed cluster may take for one step of a plan, and for all.
     private static let stepMsMax: UInt64 = 45_000
     private static let settlingMsMax: UInt64 = 240_000
@@ -67,8 +67,8 @@ final class RegionRun {
         transactions?.step()
     }
 
-    /// Ends the faults. Operators and the hot key go on by themselves until `finish`.
-    func heal() {
+    /// Ends the faults. Operators and the hot key go on by themselves until `finishChanges`.
+    func endFaults() {
         faults.end()
         if hotKey != nil { cluster.wideArea?.delayMs = HotKey.delayMs }
         cluster.onTick = { [unowned self] in
@@ -78,7 +78,7 @@ final class RegionRun {
     }
 
     /// Moves, changes of scope, verification and tombstone GC end, and all writes are delivered.
-    func finish() {
+    func finishChanges() {
         defer { cluster.onTick = nil }
         guard scene.findings.isEmpty, settle() else { return }
         if hotKey?.checkPurge() == true { cases.add("purge beside a hot key") }
@@ -91,7 +91,7 @@ final class RegionRun {
         if !isDelivered { scene.fail(.comesToRest, "a write between regions has not ended") }
     }
 
-    private var shards: [Process.Shard] { cluster.members.flatMap { $0.process?.shards ?? [] } }
+    private var shards: [Process.Shard] { cluster.shards }
 
     private func settle() -> Bool {
         let endNs = cluster.timeNs + Self.settlingMsMax * 1_000_000
@@ -99,9 +99,9 @@ final class RegionRun {
             admins.isSettled && shards.allSatisfy { $0.plane.readUnverifiedCount() == 0 }
         }
         while !isSettled() {
-            let epoch = cluster.reigns.newestEpoch
+            let epoch = cluster.epochs.newestEpoch
             let hasMoved = cluster.wait(msMax: Self.stepMsMax, stepMs: 50) {
-                isSettled() || cluster.reigns.newestEpoch != epoch
+                isSettled() || cluster.epochs.newestEpoch != epoch
             }
             guard hasMoved, cluster.timeNs < endNs else {
                 if !cluster.isBroken { scene.fail(.movesEnd, unfinished) }
@@ -112,7 +112,7 @@ final class RegionRun {
     }
 
     private var unfinished: String {
-        guard let topology = cluster.reigns.newest else { return "no topology" }
+        guard let topology = cluster.epochs.newest else { return "no topology" }
         let unverified = cluster.members.filter {
             $0.process?.shards.contains { $0.plane.readUnverifiedCount() > 0 } ?? false
         }

@@ -56,7 +56,7 @@ public struct RegionStudy {
     /// Nil if the replicas have not compared their data after the start.
     public mutating func run() -> Figures? {
         let hasCompared = cluster.wait(msMax: Self.waitMsMax, stepMs: 500) { [cluster] in
-            cluster.nodes.flatMap { $0.process?.shards ?? [] }.allSatisfy {
+            cluster.shards.allSatisfy {
                 $0.plane.maintenanceStatus.hasCompared(sinceNs: 0)
             }
         }

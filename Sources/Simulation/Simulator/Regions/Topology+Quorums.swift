@@ -64,7 +64,7 @@ extension Consistency {
 extension Scene {
     /// How many primaries form the key's quorums now, for clients of the first region.
     func quorumSize(of key: ObjectKey) -> Int {
-        guard cluster.options.regions != nil, let newest = cluster.reigns.newest else {
+        guard cluster.options.regions != nil, let newest = cluster.epochs.newest else {
             return replicas(of: key).count
         }
         return newest.quorumSize(of: key, at: 1)
@@ -73,10 +73,10 @@ extension Scene {
     /// Whether clients of several regions use the key, and it has been local.
     func hasSeparateQuorums(_ key: ObjectKey) -> Bool {
         guard let layout = cluster.options.regions else { return false }
-        let isOfSingleKeys = Workload.Kind(of: key) != nil || CollectionKey(key) != nil
+        let isOfSingleKeys = StringClients.Kind(of: key) != nil || CollectionKey(key) != nil
         guard key.bytes.first == Renewals.letter || isOfSingleKeys && layout.roams(.singleKeys)
         else { return false }
-        return cluster.reigns.contains { $0.isLocal(key) }
+        return cluster.epochs.contains { $0.isLocal(key) }
     }
 
     /// Whether the operation has used the same replicas as those of the first region's clients.

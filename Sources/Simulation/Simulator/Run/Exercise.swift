@@ -52,7 +52,7 @@ public struct Exercise: Sendable, Equatable {
 
     /// All that can go wrong, or be wanted, as `faults` names it.
     public static let faultKinds =
-        Fault.allCases.map(\.name) + StormFault.allCases.map(\.name)
+        Fault.allCases.map(\.name) + RaftFault.allCases.map(\.name)
         + Reshaping.Wish.allCases.map(\.rawValue) + Upgrades.Action.allCases.map(\.rawValue)
 
     public init() {}

@@ -10,7 +10,7 @@ public struct Pairs: Sendable, Equatable {
     /// Every kind of fault and action. Joins and leaves count the same in all kinds of runs.
     public static let kinds =
         Fault.allCases.map(\.name)
-        + StormFault.allCases.filter { $0 != .join && $0 != .leave }.map(\.name)
+        + RaftFault.allCases.filter { $0 != .join && $0 != .leave }.map(\.name)
         + Reshaping.Wish.allCases.map(\.rawValue) + Activity.allCases.map(\.rawValue)
 
     /// A square table by the order of `kinds`; the diagonal counts the runs with one kind.

@@ -1,0 +1,861 @@
+internal import MartletInjection
+
+extension InjectedBug {
+    /// What a bug does, and how the simulator finds it.
+    struct Row: Sendable {
+        let summary: String
+        /// The rules that it breaks by its nature. Side effects, such as a missed time limit in a
+        /// confused cluster, do not count as finding it.
+        var rules: [Rule] = []
+        /// About ten times what a search usually needs.
+        var seedsMax = 0
+        /// Seeds of other kinds are skipped.
+        var kinds: [RunKind] = []
+        var spec = RunSpec()
+        /// For a bug that random runs seldom reach: the suite that plays its sequence of events.
+        var test: String?
+
+        init(_ summary: String, test: String) { (self.summary, self.test) = (summary, test) }
+
+        @inline(never)
+        init(
+            _ summary: String, _ rules: [Rule], seeds: Int,
+            in kinds: [RunKind] = [.data, .pipelines, .flushes], needs: [Need] = [],
+            faults: [Fault] = [], features: [Feature]? = nil
+        ) {
+            (self.summary, self.rules, seedsMax, self.kinds) = (summary, rules, seeds, kinds)
+            (spec.needs, spec.faults, spec.features) = (needs, faults, features)
+            spec.isBugSearch = true
+        }
+    }
+
+    var row: Row {
+        switch self {
+        case .skipsTrustHorizon:
+            Row(
+                "a node reuses an actor whose dots it may have forgotten", [.noDotTwice], seeds: 300
+            )
+        case .reusesDot: Row("a write reuses the previous write's dot", [.noDotTwice], seeds: 30)
+        case .lastWriterWins:
+            Row(
+                "a merge keeps only the value with the latest timestamp",
+                [.readsExplained, .laterWins], seeds: 30)
+        case .overwritesInsteadOfMerging:
+            Row(
+                "a replica overwrites its object instead of merging",
+                [.removedStaysRemoved, .nothingLost], seeds: 30)
+        case .answersBeforeSync:
+            Row(
+                "replicas and the coordinator acknowledge before the fsync", [.acknowledgements],
+                seeds: 100)
+        case .answersBeforeQuorum:
+            Row("a write succeeds with w - 1 replicas", [.acknowledgements], seeds: 30)
+        case .countsFallbacksForPw: Row("a fallback counts for pw", [.acknowledgements], seeds: 100)
+        case .fallbacksReplaceLivePrimaries:
+            Row(
+                "a lagging coordinator counts fallbacks in place of live primaries",
+                [.jobsDeliveredOnce], seeds: 200,
+                needs: [.focus, .sessions, .backlogs, .spareNodes],
+                faults: [.catchingUp, .catchingUp, .nearlyFull])
+        case .globalKeysFallBack:
+            Row(
+                "a fallback completes the quorum of a global key", [.jobsDeliveredOnce], seeds: 50,
+                needs: [.focus, .sessions, .backlogs, .regions])
+        case .writesBesideLaggingReplica:
+            Row(
+                "a pop is stored although it needs a replica that is still copying",
+                [.jobsDeliveredOnce], seeds: 200, needs: [.focus, .sessions, .backlogs],
+                faults: [.catchingUp])
+        case .trustsLaggingArbiter:
+            Row(
+                "a locking round relies on the copy of an arbiter that has missed the last write",
+                test: "FitnessTests")
+        // A hint is one of the w copies of a write.
+        case .dropsHintsEarly:
+            Row(
+                "a hint is deleted when it is sent, not when it is acknowledged",
+                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 200)
+        case .dropsChangedHints:
+            Row(
+                "delivery deletes a hint that has changed since it was sent",
+                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 5000, needs: [.noTrees])
+        case .forgetsHintsAtStart:
+            Row("a node ignores its stored hints at startup", [.hintsDelivered], seeds: 100)
+        case .countsRefusals:
+            Row("a refused write counts as an acknowledgement", [.acknowledgements], seeds: 100)
+        case .readsBelowQuorum:
+            Row(
+                "a read succeeds with r - 1 replicas and pr - 1 primaries",
+                [.monotonicReads, .plainCommands], seeds: 200)
+        case .tombstoneDropsContext:
+            Row(
+                "a tombstone loses the key's causal context", [.removedStaysRemoved, .nothingLost],
+                seeds: 30)
+        case .putIgnoresContext:
+            Row(
+                "DPUT supersedes nothing, whatever its context",
+                [.laterWins, .removedStaysRemoved, .readsExplained], seeds: 30)
+        case .putCoversUnseen:
+            Row(
+                "DPUT supersedes everything that the coordinator has, whatever its context",
+                [.readsExplained, .laterWins], seeds: 50)
+        case .expiryDropsEntries:
+            Row(
+                "expiry drops entries with their dots, so nothing can restore them",
+                [.readsExplained, .laterWins], seeds: 100)
+        case .skipsReadRepair:
+            Row("read repair is skipped", [.replicasEqual], seeds: 400, needs: [.noTrees])
+        case .repairsAfterAnswer:
+            Row(
+                "a quorum read replies before a quorum holds its result",
+                [.monotonicReads, .plainCommands], seeds: 15_000, needs: [.quorums],
+                faults: [.isolationAfterRead])
+        case .takesCorruptForAbsent:
+            Row(
+                "a corrupt record is treated as absent",
+                [.monotonicReads, .plainCommands, .nothingLost, .noDotTwice], seeds: 2000,
+                in: [.data], needs: [.focus, .quorums, .smallCache, .noTrees],
+                faults: [.corruption, .loss, .cut])
+        case .forwardsTwice:
+            Row(
+                "a non-idempotent command that may have run is forwarded to the next replica",
+                [.begunOnceInTime, .countersExact], seeds: 300)
+        case .forwardsOutOfOrder:
+            Row(
+                "forwarding ignores a connection's order of commands on a key",
+                [.plainCommands, .inTheirOrder], seeds: 1000)
+        case .beginsLate:
+            Row(
+                "a forwarded command starts after its timeout", [.begunOnceInTime, .countersExact],
+                seeds: 1000)
+        case .takesTwice:
+            Row(
+                "a duplicated forwarded command runs twice", [.begunOnceInTime, .countersExact],
+                seeds: 300, in: [.data], needs: [.focus, .spareNodes], faults: [.duplication])
+        case .ignoresEpochFence:
+            Row(
+                "a replica accepts requests from outside its epoch fence", [.fencesHold], seeds: 300
+            )
+        case .standInGoesOn:
+            Row(
+                "a coordinating fallback reuses the actor that it finds in hints", [.noDotTwice],
+                seeds: 4000, in: [.data], needs: [.focus, .fallbacks], faults: [.isolation])
+        case .standInCountsEarly:
+            Row(
+                "a fallback that coordinates counts its own hint before it is written",
+                [.acknowledgements], seeds: 100)
+        // A reused dot hides a write, or leaves replicas with different values under one dot.
+        case .continuesLife:
+            Row(
+                "a node reuses its actors on a restored disk",
+                [.noDotTwice, .nothingLost, .removedStaysRemoved, .replicasEqual], seeds: 5000,
+                in: [.data], needs: [.focus], faults: [.diskPutBack, .isolation])
+        case .ignoresKeyspaceW: Row("a keyspace's w is ignored", [.acknowledgements], seeds: 30)
+        case .ignoresPw: Row("writes ignore pw", [.acknowledgements], seeds: 100)
+        case .ignoresPr:
+            Row(
+                "reads ignore pr", [.monotonicReads, .plainCommands], seeds: 2000, in: [.data],
+                needs: [.focus, .spareNodes, .primaryQuorums, .noTrees], faults: [.cut, .split])
+        case .sharesExclusiveLocks:
+            Row(
+                "an arbiter grants an exclusive lock while another is held",
+                [.strictlySerializable], seeds: 30, needs: [.races], features: [.registers])
+        case .locksOneArbiter:
+            Row(
+                "during a move, only the arbiter of one replica set is locked",
+                test: "LockRaceTests")
+        case .locksBesideOverwrites:
+            Row(
+                "a replica grants a lock while its own SET of the key is in flight",
+                test: "LockRaceTests")
+        case .overwritesLockedKeys:
+            Row(
+                "a SET ignores the locks on its key", [.strictlySerializable], seeds: 100,
+                needs: [.races], features: [.registers])
+        case .unlocksBeforeWriting:
+            Row(
+                "a lock's release overtakes the write that was made under it",
+                [.strictlySerializable], seeds: 100, needs: [.races], features: [.registers])
+        case .releasesWatchedKeys:
+            Row(
+                "a transaction releases a watched key's lock after checking its version",
+                [.strictlySerializable], seeds: 300, needs: [.races], features: [.registers])
+        case .wakesNewestWaiter:
+            Row(
+                "a key's home gives the newest waiter the turn", [.waitersServed], seeds: 100,
+                needs: [.races], features: [.waiters])
+        case .leaverKeepsTurn:
+            Row(
+                "a waiter that leaves with its turn wakes nobody else", [.waitersServed],
+                seeds: 100, needs: [.races], features: [.waiters])
+        case .waitsAtFormerHome:
+            Row(
+                "a waiter learns of its key's new home only at its next renewal", [.waitersServed],
+                seeds: 300, needs: [.races], features: [.waiters])
+        case .getAsksNobody:
+            Row(
+                "GET reads only the coordinator's copy", [.plainCommands, .inTheirOrder],
+                seeds: 1000, needs: [.quorums])
+        case .deleteAsksNobody:
+            Row(
+                "DEL and GETDEL read only the coordinator's copy", [.plainCommands, .inTheirOrder],
+                seeds: 1000, needs: [.quorums])
+        case .conditionAsksNobody:
+            Row(
+                "a conditional SET or GETSET reads only the coordinator's copy",
+                [.plainCommands, .inTheirOrder], seeds: 1000, needs: [.quorums])
+        case .deadlineAsksNobody:
+            Row(
+                "EXPIRE, PERSIST and GETEX read only the coordinator's copy",
+                [.plainCommands, .inTheirOrder], seeds: 2000, in: [.data],
+                needs: [.focus, .quorums, .noTrees], faults: [.loss, .cut])
+        case .changeAsksNobody:
+            Row(
+                "APPEND, SETRANGE and the bit commands read only the coordinator's copy",
+                [.plainCommands, .inTheirOrder], seeds: 1000, needs: [.quorums])
+        case .repliesBeforeSync:
+            Row(
+                "a read returns data that is not durable yet", [.monotonicReads, .plainCommands],
+                seeds: 5000, in: [.flushes], needs: [.oneReplica, .durability],
+                faults: [.blackoutAfterRead])
+        case .checksBeforeSync:
+            Row(
+                "a replica answers a read with data that is not durable yet",
+                [.monotonicReads, .plainCommands], seeds: 5000, in: [.flushes],
+                needs: [.focus, .quorums, .durability], faults: [.blackoutAfterRead, .slowDisk])
+        case .handsOverBeforeStoring:
+            Row(
+                "a chunk of hints is acknowledged before it is written",
+                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 2000, in: [.data],
+                needs: [.focus, .noTrees, .spareNodes, .oneReplica, .durability],
+                faults: [.isolation, .slowDisk, .powerLoss])
+        case .hintsBeforeStoring:
+            Row(
+                "a fallback acknowledges a hint before it is written", [.acknowledgements],
+                seeds: 300, needs: [.noTrees])
+        case .readsShowUnderWay:
+            Row(
+                "a read returns a concurrent write that no other replica has yet",
+                [.monotonicReads, .plainCommands], seeds: 5000, in: [.pipelines],
+                needs: [.focus, .quorums, .contests], faults: [.isolationAfterRead])
+        case .countsOwnEarly:
+            Row(
+                "a coordinator counts its own copy before it is written", [.acknowledgements],
+                seeds: 100)
+        case .answersLateReads:
+            Row(
+                "a read that times out returns the responses that it has",
+                [.monotonicReads, .plainCommands], seeds: 1000)
+        case .acknowledgesAtDeadline:
+            Row("a write that times out is acknowledged", [.acknowledgements], seeds: 100)
+        // The pruned value is an acknowledged write that its replicas no longer hold.
+        case .prunesLiveActors:
+            Row(
+                "pruning a context may drop an actor with live values",
+                [.acknowledgements, .nothingLost], seeds: 1000)
+        case .overtakesWaiting:
+            Row(
+                "a local command overtakes commands of its connection that wait for replicas",
+                [.plainCommands, .inTheirOrder], seeds: 1000)
+        case .readsOvertakeWrites:
+            Row(
+                "a read overtakes a write of its connection", [.plainCommands, .inTheirOrder],
+                seeds: 1000)
+        case .flushKeepsMemory:
+            Row("a flush does not empty the cache", [.flushedStaysGone], seeds: 300, in: [.flushes])
+        case .keepsNothingAtDeadline:
+            Row(
+                "no hint is stored for a replica that times out", [.hintsDelivered], seeds: 300,
+                in: [.data], needs: [.focus, .noTrees], faults: [.loss])
+        case .keepsNothingAfterAnswer:
+            Row(
+                "no hint is stored for a replica that fails after the client's reply",
+                [.hintsDelivered], seeds: 300)
+        case .dropsRefusedHints:
+            Row(
+                "hints that the target refused are deleted as if delivered",
+                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 1000, needs: [.noTrees])
+        case .setCoversNothing:
+            Row(
+                "SET does not supersede the siblings that its coordinator has",
+                [.laterWins, .removedStaysRemoved, .readsExplained], seeds: 30)
+        case .standInGuesses:
+            Row(
+                "a fallback without hints for a key reports it as absent", [.nobodyGuesses],
+                seeds: 2000)
+        case .evictsUnwritten:
+            Row(
+                "the cache evicts entries that are not written yet",
+                [.noDotTwice, .nothingLost, .removedStaysRemoved, .replicasEqual], seeds: 300)
+        case .standInReusesActors:
+            Row(
+                "a fallback reuses actors of earlier incarnations", [.noDotTwice], seeds: 300,
+                in: [.data], needs: [.focus, .fallbacks], faults: [.isolation, .split, .crash])
+        case .ignoresUncovered:
+            Row(
+                "an overwrite does not supersede values that its coordinator lacked",
+                [.plainCommands], seeds: 5000, in: [.pipelines],
+                needs: [.focus, .quorums, .noTrees], faults: [.loss, .cut])
+        // The key vanishes, for reads and for scans.
+        case .coversSuccessors:
+            Row(
+                "concurrent overwrites supersede each other, and may leave no value",
+                [.plainCommands, .scansWhole], seeds: 5000, in: [.pipelines],
+                needs: [.focus, .quorums, .contests], faults: [.delay])
+        case .actsInContests:
+            Row(
+                "commands build on values that an earlier overwrite may still supersede",
+                [.plainCommands], seeds: 5000, in: [.pipelines],
+                needs: [.focus, .quorums, .contests], faults: [.delay])
+        case .coversAtOnce:
+            Row(
+                "an overwrite supersedes concurrent values that may be later", [.plainCommands],
+                seeds: 5000, in: [.pipelines], needs: [.focus, .quorums, .contests],
+                faults: [.delay])
+        case .ignoresSeenStamps:
+            Row(
+                "a write's timestamp may precede those of the values that it supersedes",
+                [.stampsGrow], seeds: 5000, in: [.data], needs: [.focus],
+                faults: [.clockSkew, .clockJump, .crash])
+        case .trustsOwnClock:
+            Row(
+                "a node with a wrong clock keeps coordinating by that clock", [.clocksAgree],
+                seeds: 100)
+        case .healsFromOne:
+            Row(
+                "a corrupt record is repaired from the first response alone",
+                [.monotonicReads, .plainCommands], seeds: 5000, in: [.data],
+                needs: [.focus, .quorums, .smallCache, .noTrees],
+                faults: [.corruption, .loss, .cut])
+        case .healsUnderOldActor:
+            Row(
+                "a node reuses its actor on a repaired record",
+                [.noDotTwice, .nothingLost, .removedStaysRemoved, .replicasEqual], seeds: 5000,
+                faults: [.corruption])
+        case .servesUnconfirmed:
+            Row(
+                "a node that was away serves without confirming its topology", [.flushedStaysGone],
+                seeds: 5000, in: [.flushes], needs: [.focus, .fallbacks, .longRun, .missedFlushes],
+                faults: [.crash])
+        case .takesCutForForgotten:
+            Row(
+                "a pruned actor is mistaken for lost writes", [.doubtsHaveReasons], seeds: 5000,
+                in: [.data], needs: [.focus, .fullContexts, .fallbacks],
+                faults: [.isolation, .stop])
+        case .looksWhereWritten:
+            Row(
+                "a member is dialled only at its address in the topology",
+                [.everybodyIsSeen, .everythingWorksAgain], seeds: 300)
+        case .overtakesInTurns:
+            Row(
+                "a command overtakes postponed commands of its client on the same key",
+                [.plainCommands, .inTheirOrder], seeds: 1000, in: [.pipelines],
+                needs: [.shortPasses])
+        case .loadsChangeOrder:
+            Row(
+                "waiters that need a second load queue behind later ones",
+                [.plainCommands, .inTheirOrder], seeds: 5000, in: [.pipelines],
+                needs: [.shortPasses])
+        case .forgetsLateBatches:
+            Row(
+                "effects are released while their batch is still being written",
+                [.acknowledgements], seeds: 1000)
+        case .takesWrittenForDurable:
+            Row(
+                "a written batch counts as durable", [.acknowledgements], seeds: 1000,
+                needs: [.durability])
+        case .leavesOutOfTurn:
+            Row(
+                "two effects that waited for a batch are released in reverse order", [.inTheirTurn],
+                seeds: 100)
+        case .keepsOldReplicas:
+            Row(
+                "a request keeps its replica set after its key has moved", [.fencesHold], seeds: 500
+            )
+        case .takesOldStage:
+            Row(
+                "a replica accepts requests from an earlier stage of its partition's move",
+                [.fencesHold], seeds: 300)
+        case .treesMissMerges:
+            Row("merges do not update the Merkle tree", [.treesMatchData, .equalRoots], seeds: 100)
+        case .treesCountTwice:
+            Row("merges update the Merkle tree twice", [.treesMatchData, .equalRoots], seeds: 100)
+        case .finerTreesMissStores:
+            Row(
+                "a refined tree misses writes made during the refinement",
+                [.treesMatchData, .equalRoots], seeds: 3000, in: [.data],
+                needs: [.focus, .finerTrees], faults: [.slowDisk])
+        case .treesComeLate:
+            Row(
+                "the tree log lags one batch behind the data", [.treesMatchData, .equalRoots],
+                seeds: 300)
+        case .mergesThePast:
+            Row(
+                "a restored node serves values that others have purged", [.purgedStaysGone],
+                seeds: 5000, in: [.data], needs: [.focus, .quickPurges, .lull],
+                faults: [.diskPutBack])
+        case .trustsBeingAlone:
+            Row(
+                "a restored node whose topology has no other member serves at once",
+                test: "RollbackTests")
+        case .trustsOldPlacement:
+            Row(
+                "a restored node verifies only the partitions of its old topology",
+                test: "RollbackTests")
+        case .stopsAskingForCuts:
+            Row(
+                "a replica that is late with its purge watermark is never asked again",
+                test: "RollbackTests")
+        case .takesUnreadableForKept:
+            Row(
+                "a key that the lead replica cannot read counts as not purged",
+                test: "RollbackTests")
+        // A request in flight brings the value back, or shows it.
+        case .purgesAtOnce:
+            Row(
+                "tombstones are deleted as soon as they are seen",
+                [.purgedStaysGone, .plainCommands], seeds: 5000, in: [.data],
+                needs: [.focus, .purges], faults: [.stragglers])
+        case .purgesBeforeHints:
+            Row(
+                "tombstones are purged while older hints may exist", [.purgedStaysGone],
+                seeds: 5000, in: [.data], needs: [.focus, .spareNodes, .quickPurges],
+                faults: [.isolation, .oneWayCut])
+        case .purgesByMajority:
+            Row(
+                "tombstones are purged although one replica lacks them", [.purgedStaysGone],
+                seeds: 2000, in: [.data], needs: [.focus, .purges],
+                faults: [.isolation, .oneWayCut])
+        // The new write takes a dot that was purged.
+        case .purgeReusesActors:
+            Row(
+                "a node reuses a key's actor after a purge", [.noDotTwice, .purgedStaysGone],
+                seeds: 1000, in: [.data], needs: [.focus, .purges], faults: [.delay])
+        case .treesOutlivePurge:
+            Row(
+                "a purge does not update the trees", [.treesMatchData, .equalRoots], seeds: 300,
+                needs: [.purges])
+        case .watermarkFollowsClock:
+            Row(
+                "the purge watermark ignores a flush's timestamps",
+                [.watermarksCover, .purgedStaysGone], seeds: 100, in: [.flushes], needs: [.purges])
+        case .expiresUnseenIncrements:
+            Row(
+                "an expiry applies to later increments that had not seen it", [.oldDeadlinesEnd],
+                seeds: 300, in: [.data], needs: [.purges, .quorums, .renewals])
+        case .mergeDropsConcurrentAdds:
+            Row(
+                "a merge of concurrent collections keeps the elements of one side only",
+                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
+                seeds: 30, in: [.data], needs: [.collections, .quorums])
+        // A second replica would refuse the read for its intent.
+        case .readsPassTransactions:
+            Row(
+                "reads do not wait for a transaction on their key",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                needs: [.races, .spareNodes, .oneReplica], features: [.transfers])
+        case .transactionsAlwaysWait:
+            Row(
+                "a transaction waits for its keys in any order",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 30,
+                needs: [.races], features: [.transfers])
+        case .dropsLocksOfLostDrivers:
+            Row(
+                "a failed coordinator's locks are dropped without recovering its transaction",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                needs: [.races], features: [.transfers])
+        case .dropsIntents:
+            Row(
+                "an intent whose lock has gone is dropped without asking for the decision",
+                [.transactionsAtomic], seeds: 1000, needs: [.atomicity, .spareNodes],
+                faults: [.blackout], features: [.transfers])
+        case .forgetsDecisionEarly:
+            Row(
+                "the decision is removed before a quorum has applied the writes",
+                [.transactionsAtomic], seeds: 1000, needs: [.atomicity, .spareNodes],
+                faults: [.blackout], features: [.transfers])
+        case .commitsWithoutDecision:
+            Row(
+                "keys are committed without a decision although they have other replicas",
+                [.transactionsAtomic], seeds: 1000, needs: [.atomicity, .spareNodes],
+                faults: [.blackout], features: [.transfers])
+        case .readsYoungValues:
+            Row(
+                "a read without locks accepts a value that was written after the read began",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                needs: [.races], features: [.strings])
+        case .reordersGroups:
+            Row(
+                "a transaction of a group uses a key after a later one has",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                needs: [.races], features: [.transfers])
+        case .ignoresOtherArbiters:
+            Row(
+                "a new arbiter grants a transaction's key again",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                needs: [.races], features: [.transfers])
+        case .trustsUnreadableArbiter:
+            Row(
+                "a lock's holder misses the last write if the arbiter's copy is unreadable",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                needs: [.races], features: [.registers, .queues])
+        case .keepsNumbersAcrossRegions:
+            Row(
+                "numeric quorums of a global key are not raised, so that they need not overlap",
+                [.acknowledgements, .regionsSeeWrites], seeds: 30, in: [.data],
+                needs: [.focus, .regions])
+        case .choosesScopeByNode:
+            Row(
+                "the nodes of all regions but the first take global keys for local ones",
+                [.acknowledgements, .regionsSeeWrites], seeds: 30, in: [.data],
+                needs: [.focus, .regions])
+        case .countsRemoteHints:
+            Row(
+                "the hint for a remote replica counts towards the local quorum",
+                [.acknowledgements, .regionsSeeWrites], seeds: 100, in: [.data],
+                needs: [.focus, .regions])
+        case .changesScopeAtOnce:
+            Row(
+                "keys change their scope without stages", [.acknowledgements, .regionsSeeWrites],
+                seeds: 300, in: [.data], needs: [.focus, .regions])
+        case .answersEachLocally:
+            Row(
+                "w=EACH waits only for the coordinator's region",
+                [.acknowledgements, .regionsSeeWrites], seeds: 100, in: [.data],
+                needs: [.focus, .regions])
+        case .skipsRegionsIfUnchanged:
+            Row(
+                "a w=EACH command that changes nothing does not wait for other regions",
+                [.acknowledgements, .regionsSeeWrites], seeds: 100, in: [.data],
+                needs: [.focus, .regions])
+        case .decidesInOwnRegion:
+            Row(
+                "a transaction's decision is looked up in the region of the node that asks",
+                [.decisionsStay], seeds: 100, in: [.data],
+                needs: [.focus, .regions, .regionRemoval])
+        case .trustsHomeClock:
+            Row(
+                "a read of a key that is about to expire relies on its home's invalidation",
+                test: "TrackedExpiryTests")
+        case .reroutesSteps:
+            Row(
+                "a transaction's steps go to another primary than the one that has its branch",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 100,
+                needs: [.races], features: [.transfers])
+        case .queuesStepsBehindWaiters:
+            Row(
+                "a transaction's commit is queued behind a command that waits for its lock",
+                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                needs: [.races], features: [.transfers])
+        // A late write to a register can pass for one with an unknown outcome.
+        case .appliesUncommitted:
+            Row(
+                "a leader applies an entry before a majority has it", [.strictlySerializable],
+                seeds: 3000, needs: [.logs], faults: [.oneWayCut, .cut, .isolation, .crash],
+                features: [.queues, .streams, .bank])
+        case .readsWithoutConfirming:
+            Row(
+                "a leader answers reads without confirming its ballot", [.strictlySerializable],
+                seeds: 3000, needs: [.logs], faults: [.oneWayCut, .cut, .isolation, .crash],
+                features: [.registers])
+        case .servesBeforeEmptyEntry:
+            Row("a new leader serves before a majority has taken its log", test: "LogFailoverTests")
+        case .adoptsOwnLog:
+            Row(
+                "a new leader ignores the logs in the promises", [.strictlySerializable],
+                seeds: 3000, needs: [.logs])
+        case .trustsOwnStore:
+            Row(
+                "a new leader does not look for entries that have left the log",
+                [.strictlySerializable], seeds: 3000, needs: [.logs])
+        case .acknowledgesUnsynced:
+            Row(
+                "a follower acknowledges entries before they are durable", [.strictlySerializable],
+                seeds: 3000, needs: [.logs], faults: [.blackout], features: [.registers])
+        case .movesWithoutLog:
+            Row(
+                "a move ends before the new replicas have the partition's log",
+                test: "LogFailoverTests")
+        case .countsRestoredReplica:
+            Row(
+                "a restored replica counts in the majorities of logs at once",
+                test: "LogFailoverTests")
+        case .expiresWithoutLogging:
+            Row(
+                "a reply depends on an expiry that is not in the log", [.strictlySerializable],
+                seeds: 3000, needs: [.logs], faults: [.clockJump], features: [.locks])
+        case .forgetsIntents:
+            Row(
+                "a new leader does not lock the keys of prepared transactions",
+                [.strictlySerializable], seeds: 3000, needs: [.logs], features: [.transfers])
+        case .restartsCounters:
+            Row(
+                "a new leader takes its write counter from its own clock alone",
+                test: "LogFailoverTests")
+        case .appliesPatchesOutOfOrder:
+            Row(
+                "a replica completes a patch although it lacks the writes before it",
+                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
+                seeds: 100, in: [.data], needs: [.collections, .quorums])
+        // The pages no longer match their outline.
+        case .keepsRemovedCells:
+            Row(
+                "the record of a removed cell stays on disk", [.wellFormedProtocol], seeds: 1000,
+                in: [.data], needs: [.collections, .quorums])
+        case .retiresActorsEarly:
+            Row(
+                "a node retires its earlier actors without proof that it has all their writes",
+                [.nothingLost], seeds: 3000, in: [.data],
+                needs: [.focus, .collections, .quorums, .lateSyncs, .longRun], faults: [.blackout])
+        case .removalBeatsUnseenAdd:
+            Row(
+                "a collection's tombstone removes elements that it has not seen",
+                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
+                seeds: 300, in: [.data], needs: [.collections, .fallbacks], faults: [.isolation])
+        case .purgesLiveCollections:
+            Row(
+                "a live collection is taken for a tombstone, and purged",
+                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
+                seeds: 100, in: [.data], needs: [.collections, .purges])
+        case .treesOutliveFlush:
+            Row(
+                "a flush does not reset the trees", [.treesMatchData, .equalRoots], seeds: 300,
+                in: [.flushes])
+        case .countsOverStores:
+            Row(
+                "a recount misses concurrent writes", [.treesMatchData, .equalRoots], seeds: 5000,
+                faults: [.corruption])
+        case .trustsTreesOfDamage:
+            Row(
+                "repairing a corrupt record does not invalidate its tree",
+                [.treesMatchData, .equalRoots], seeds: 1000, in: [.data],
+                needs: [.focus, .smallCache], faults: [.corruption])
+        case .stopsAtDamage:
+            Row(
+                "a scan stops at a corrupt block, so its range is never compared",
+                [.replicasHealUnread, .replicasCompare], seeds: 1000, faults: [.corruption])
+        case .comparesNothing:
+            Row(
+                "anti-entropy treats differing replicas as equal",
+                [.replicasHealUnread, .replicasCompare], seeds: 300)
+        case .wantsNothingNew:
+            Row(
+                "anti-entropy sends the keys that a replica has, not those that it lacks",
+                [.replicasHealUnread, .replicasCompare], seeds: 300)
+        case .treesTellExpiry:
+            Row(
+                "dropping an expired payload changes the key's digest",
+                [.treesMatchData, .equalRoots], seeds: 300)
+        case .trustsGuesses:
+            Row(
+                "anti-entropy never sends a key to the replica that is guessed to be behind",
+                [.replicasHealUnread, .replicasCompare, .repairsBounded], seeds: 1000)
+        case .writesToFormerOnly:
+            Row(
+                "during a move, a write needs a quorum of the old replicas only",
+                [.acknowledgements], seeds: 3000, in: [.moves])
+        case .countsStandInsForAll:
+            Row(
+                "a fallback for a joining or leaving replica counts in both quorums",
+                [.acknowledgements], seeds: 3000, in: [.moves],
+                needs: [.focus, .spareNodes, .writesToAll, .durability, .longRun],
+                faults: [.isolation, .slowDisk])
+        case .believesNewcomers:
+            Row(
+                "a joining replica reports a complete partition without verifying it",
+                [.stagesWait], seeds: 300, in: [.moves], needs: [.noStreaming])
+        case .dropsWhileRead:
+            Row(
+                "a leaving replica drops a partition that others may still read there",
+                [.acknowledgements, .monotonicReads, .plainCommands, .nothingLost], seeds: 1000,
+                in: [.moves], needs: [.focus, .spareNodes, .quorums], faults: [.delay])
+        case .keepsWhatIsGiven:
+            Row(
+                "a replica keeps a partition that has moved away", [.givenUpIsGone], seeds: 100,
+                in: [.moves])
+        case .repairsTheSame:
+            Row("anti-entropy sends keys that are already equal", [.repairsBounded], seeds: 100)
+        case .retiresLiveActors:
+            Row(
+                "retiring a departed member's actor drops its live values",
+                [.nothingLost, .countersExact, .laterWins], seeds: 300, in: [.moves],
+                needs: [.purges])
+        case .countsMissMerges:
+            Row("merges do not update the key count", [.keysCounted], seeds: 100)
+        case .skipsDrain:
+            Row(
+                "a move advances while requests from an earlier stage are in flight", [.stagesWait],
+                seeds: 1000, in: [.moves], needs: [.quorums, .longTimeouts], faults: [.loss])
+        case .verifiesWithOne:
+            Row(
+                "a joining replica verifies against only one other", [.stagesWait], seeds: 3000,
+                in: [.moves], needs: [.noStreaming])
+        // The new replica lacks data, so it either is read too early or never passes verification.
+        case .movesNoTombstones:
+            Row(
+                "a joining replica is sent no tombstones", [.stagesWait, .movesEnd], seeds: 300,
+                in: [.moves], needs: [.noStreaming])
+        case .countsOverUnion:
+            Row(
+                "a write needs w of the union of the old and new replicas, not of each set",
+                [.acknowledgements], seeds: 3000, in: [.moves])
+        case .fencesByNode:
+            Row(
+                "a replica refuses every older epoch, even for unchanged partitions", [.fencesHold],
+                seeds: 300, in: [.moves])
+        case .splitStrandsHints:
+            Row(
+                "after a split, only the first part is known to have hints", [.hintsDelivered],
+                seeds: 1000, in: [.moves])
+        case .splitMixesTrees:
+            Row(
+                "the parts of a split partition get each other's leaves",
+                [.treesMatchData, .equalRoots], seeds: 100, in: [.moves])
+        case .purgesWhileSeeding:
+            Row(
+                "tombstones are purged while the partition is being streamed", [.purgedStaysGone],
+                seeds: 3000, in: [.moves], needs: [.focus, .streaming, .quickPurges, .pauses],
+                faults: [.slowDisk])
+        case .seedsWithoutTree:
+            Row(
+                "streamed records are missing from the receiver's tree",
+                [.treesMatchData, .equalRoots], seeds: 100, in: [.moves], needs: [.streaming])
+        case .shedsNothing:
+            Row(
+                "a replica keeps surplus keys after their keyspace's n is lowered",
+                [.givenUpIsGone], seeds: 100, in: [.moves], needs: [.tiers])
+        case .sharesMissStores:
+            Row(
+                "writes update only the trees of all keys, not the per-share trees",
+                [.treesMatchData, .equalRoots], seeds: 100, in: [.moves], needs: [.tiers])
+        case .lowersQuorumsEarly:
+            Row(
+                "quorums that are lowered with n apply before the replica set has shrunk",
+                [.acknowledgements], seeds: 1000, in: [.moves],
+                needs: [.quorums, .tiers, .tightQuorums])
+        case .skipsRepeatedKeys:
+            Row(
+                "a command that stores onto its only source runs without a transaction",
+                [.strictlySerializable], seeds: 300, needs: [.focus, .sessions])
+        case .skipsTransactionOnce:
+            Row(
+                "a command under DCALL ONCE runs without a transaction", [.strictlySerializable],
+                seeds: 300, needs: [.focus, .sessions], features: [.strings, .sets])
+        case .splitsBlocks:
+            Row(
+                "a command without keys ends the transaction of its MULTI block",
+                [.strictlySerializable], seeds: 300, needs: [.focus, .sessions])
+        case .hidesScriptWrites:
+            Row(
+                "a script's error after a write says that nothing was done", [.refusalsHold],
+                seeds: 100, needs: [.focus, .sessions])
+        case .storesRefusedWrites:
+            Row(
+                "a coordinator stores a write although too many replicas are known to be full",
+                [.refusalsHold], seeds: 300, needs: [.focus, .sessions], faults: [.nearlyFull])
+        case .publishesOwnExpiry:
+            Row(
+                "a key's home publishes expired without asking the other replicas",
+                [.renewedKeysStay], seeds: 1000, needs: [.focus, .sessions],
+                faults: [.stop, .isolation], features: [.leases])
+        case .evictsLocally:
+            Row(
+                "the home drops its own copy of an evicted key, and replicates no deletion",
+                [.evictedKeysStayAway], seeds: 100, needs: [.focus, .sessions], features: [.caches])
+        // A fallback node journals nothing, so a write that it coordinates is never reported.
+        case .journalsOnlyOwnWrites:
+            Row(
+                "a replica does not journal the writes that it receives from a coordinator",
+                [.changesReported], seeds: 1000,
+                needs: [.focus, .sessions, .changes, .spareNodes, .oneReplica],
+                faults: [.isolation, .crash], features: [.registers, .sets])
+        case .journalsAtOneReplica:
+            Row(
+                "only a key's first replica journals its changes", [.changesReported], seeds: 1000,
+                needs: [.focus, .sessions, .changes, .lateSyncs], faults: [.delay, .loss],
+                features: [.registers, .sets])
+        case .cutsDuringCommits:
+            Row(
+                "a backup does not wait for transactions that are committing", [.backupsWhole],
+                seeds: 300, needs: [.atomicity, .spareNodes], features: [.transfers, .pairs])
+        case .evictsOtherKeys:
+            Row(
+                "eviction takes keys that are outside its bound", [.onlyCachesEvict], seeds: 100,
+                needs: [.focus, .sessions], features: [.caches])
+        case .purgesHeldKeys:
+            Row(
+                "a purge does not wait for a transaction that may extend an expired key's TTL",
+                [.renewedKeysStay], seeds: 1000, needs: [.focus, .sessions, .quickPurges],
+                features: [.leases])
+        case .tearsAfterRestart:
+            Row(
+                "a node does not load its intents when it starts", [.transactionsAtomic],
+                seeds: 1000, needs: [.atomicity, .spareNodes], faults: [.blackout],
+                features: [.transfers])
+        case .forgetsVote:
+            Row(
+                "only the term of a vote is persisted, so a restarted node votes again",
+                [.electionSafety], seeds: 3000, in: [.agreement, .restores])
+        // Two majorities need not intersect, in elections or in commits.
+        case .sendsBeforeStoring:
+            Row(
+                "messages are sent before their state is persisted",
+                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
+                seeds: 1500, in: [.agreement, .restores])
+        case .ignoresLogAge:
+            Row(
+                "a vote is granted without comparing logs",
+                [.leaderCompleteness, .stateMachineSafety], seeds: 300, in: [.agreement, .restores])
+        case .countsLearners:
+            Row(
+                "learners count towards the commit quorum",
+                [.leaderCompleteness, .stateMachineSafety], seeds: 1000,
+                in: [.agreement, .restores])
+        case .commitsEarlierTerms:
+            Row(
+                "entries of earlier terms are committed by counting (Raft paper, figure 8)",
+                [.leaderCompleteness, .stateMachineSafety], seeds: 2000,
+                in: [.agreement, .restores])
+        case .truncatesTooMuch:
+            Row(
+                "a late or duplicated append truncates the entries after its own",
+                [.leaderCompleteness, .stateMachineSafety], seeds: 300, in: [.agreement, .restores])
+        case .confirmsTooMuch:
+            Row(
+                "a follower acknowledges entries that the leader has not matched",
+                [.leaderCompleteness, .stateMachineSafety], seeds: 300, in: [.agreement, .restores])
+        case .adoptsVotersLate:
+            Row(
+                "a voter change takes effect when committed, not when appended",
+                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
+                seeds: 500, in: [.agreement, .restores])
+        case .changesVotersEarly:
+            Row(
+                "a leader changes the voters before committing in its term", [.votersChangeSafely],
+                seeds: 5000, in: [.agreement, .restores])
+        case .changesVotersAtOnce:
+            Row(
+                "several voters change in one step", [.votersChangeSafely], seeds: 500,
+                in: [.agreement, .restores])
+        case .trustsRestoredLog:
+            Row(
+                "a restored node trusts the votes and the log on its disk",
+                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
+                seeds: 5000, in: [.agreement, .restores])
+        case .trustsFewAnswers:
+            Row(
+                "a restored node verifies its log with the first response alone",
+                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
+                seeds: 5000, in: [.restores])
+        case .answersAnswers:
+            Row(
+                "responses from a departed member are answered, endlessly", [.wellFormedProtocol],
+                seeds: 5000, in: [.agreement, .restores])
+        case .staleLeaderCommits:
+            Row(
+                "a stale leader counts a response with a later term as an acknowledgement",
+                [.leaderCompleteness, .stateMachineSafety], seeds: 1000,
+                in: [.agreement, .restores])
+        }
+    }
+}

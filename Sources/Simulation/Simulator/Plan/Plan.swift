@@ -1,0 +1,317 @@
+internal import MartletControlPlane
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+
+/// What a seed draws before anything happens: the cluster, its clients, and what may go wrong.
+struct Plan {
+    /// Clocks are wrong by no more than this, in ms; within the drift that stamps may have, mostly.
+    static let skewMsMax = 2000
+
+    /// Bounds of what is under way that some runs reach.
+    private static let boundTight = 4
+
+    let spec: RunSpec
+    /// Where the run continues drawing.
+    var random = SeededRandom(seed: 0)
+    var options = Cluster.Options()
+    var keyspaces: KeyspacePlan
+    var sessions: Int
+    var keysPerKind: Int
+    /// Zipf's exponent, in tenths: 0 asks for all keys alike.
+    var skewTenths: Int
+    var steps: Int
+    /// The longest time between two steps, in ms.
+    var stepMsMax: Int
+    /// The steps that a lull precedes: a few seconds without new faults. Topology changes and
+    /// purges need that long, and later faults then meet them half done, or their results.
+    var lulls: [Int] = []
+    var faults: [Fault]
+    /// One step in so many brings a fault.
+    var faultOneIn: Int
+    /// Whether the run goes on with a flush and changes of the members.
+    var flushesAndReshapes: Bool
+    /// Clients that send many commands at once; nil for none.
+    var pipelines: PipelinePlan?
+    /// Whether members come and go meanwhile.
+    var movesPartitions = false
+    /// What admins may want then; nil for the usual.
+    var wishes: [Reshaping.Wish]?
+    /// Whether an admin flushes right after each crash.
+    var flushesAfterCrashes = false
+    /// Whether a client scans and exports.
+    var hasScans = false
+    /// Whether there are clients of collections.
+    var hasCollections = false
+    /// Clients of transactions, scripts and blocking commands; nil for none.
+    var workloads: SessionPlan?
+    /// Steps before the first fault, in which `ordered` mode has to behave like one Redis.
+    var healthySteps = 0
+    /// The steps after those, in which one node at a time crashes.
+    var crashSteps = 0
+    /// Whether the first node, the arbiter of its keys, is unverified when the clients begin.
+    var startsUnverified = false
+    /// Whether a clock's error also escapes the cluster clock.
+    var hidesSkew = false
+    /// Whether the sessions' workloads are the only clients.
+    var hasOnlySessions = false
+    /// Whether the fault `stop` drains the node first, as it does unless `drain-timeout-ms` is 0.
+    var drains = false
+    /// Whether the run tests Raft alone, without data.
+    var isRaftOnly = false
+    /// Faults that are aimed at leaders and voters; nil for none.
+    var raftFaults: RaftFaultPlan?
+    /// Nil for a run in one region.
+    var regions: RegionPlan?
+
+    init(seed: UInt64, _ wanted: RunSpec) {
+        var random = SeededRandom(seed: seed)
+        let spec = wanted.drawingEmphasis(seed: seed)
+        if RunKind(of: seed).isAboutLog, !spec.hasEmphasis, !spec.forcesRegions,
+            !spec.needs.contains(.regions)
+        {
+            self.init(raftOf: seed, spec, random: &random)
+        } else {
+            self.init(dataOf: seed, spec, random: &random)
+        }
+        if spec.isFullMix {
+            drawFeatures(&random)
+        } else if spec.hasEmphasis {
+            emphasize(&random)
+        } else if spec.needs.contains(.sessions) {
+            keepToSessions(&random)
+            if let features = spec.features { workloads?.features = features }
+        } else {
+            hasCollections = spec.needs.contains(.collections)
+            // Locks would hide many bugs that need concurrent writes.
+            options.mode = .available
+        }
+        if spec.needs.contains(.backlogs) { keepToBacklog(spec.faults) }
+        if workloads?.features.contains(.backlogs) == true {
+            (options.bounds.inlineCells, options.bounds.stepBytes) = (4, 64)
+        }
+        drawRegions()
+        drawConsumer()
+        if hasCollections { options.featureLevel = .highest }
+        pipelines?.usesSeveralKeys = options.mode == .available
+        self.random = random
+    }
+
+    private init(dataOf seed: UInt64, _ spec: RunSpec, random: inout SeededRandom) {
+        self.spec = spec
+        options.seed = seed
+        options.hasDetectors = true
+        options.nodes = random.pick([1, 2, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7, 8, 9])
+        options.n = random.pick([1, 2, 3, 3, 3, 3, 3, 4, 5])
+        options.zones = random.pick([0, 0, 2, 3])
+        options.partitions = random.pick([64, 64, 64, 128])
+        options.shards = random.pick([1, 1, 2, 3])
+        options.acknowledgesDurable = !random.oneIn(3)
+        options.cacheBytesMax = random.pick([800, 16_000, 1 << 20])
+        options.contextActorsMax = random.pick([50, 50, 50, 50, 50, 5])
+        options.provide(spec.needs)
+        options.confirmsEpoch = true
+        options.hintBytesMax = random.pick([1 << 20, 1 << 20, 1 << 20, 1500])
+        options.hintAgeMsMax = random.pick([60_000, 60_000, 60_000, 1000])
+        options.driftMsMax = random.pick([60_000, 60_000, 1000])
+        if random.oneIn(8) { options.inFlightMax = random.pick([Self.boundTight, 2]) }
+        if random.oneIn(8) { options.parkedMax = random.pick([Self.boundTight, 2]) }
+        options.waitMsMax = random.pick([0, 10, 20, 50])
+        options.weather = Weather()
+        options.weather.messageMs = random.pick([0, 2, 10, 30])
+        options.weather.passMs = random.pick([0, 1, 5])
+        options.weather.loadMs = random.pick([0, 0, 5])
+        options.weather.syncMs = random.pick([0, 3, 30])
+        let replicas = min(options.n, options.nodes)
+        let majority = replicas / 2 + 1
+        let timeoutMs = random.pick([60, 100, 300]) as UInt32
+        keyspaces = KeyspacePlan(seed: seed, replicas: replicas)
+        var consistency: Consistency
+        let kindOfQuorums = Int.random(in: 0..<6, using: &random)
+        let needed: [(need: Need, kind: Int)] = [
+            (.fallbacks, 0), (.writesToAll, 1), (.primaryQuorums, 2), (.quorums, 4),
+        ]
+        switch needed.first(where: { spec.needs.contains($0.need) })?.kind ?? kindOfQuorums {
+        case 0: consistency = Consistency(r: 1, w: 1, timeoutMs: timeoutMs)
+        case 1: consistency = Consistency(r: 1, w: replicas, timeoutMs: timeoutMs)
+        case 2, 3:
+            consistency = Consistency(
+                r: majority, w: majority, pr: majority, pw: majority, timeoutMs: timeoutMs)
+        default: consistency = Consistency(r: majority, w: majority, timeoutMs: timeoutMs)
+        }
+        if consistency.r == majority, consistency.w == majority {
+            // As servers have them: they follow the number of replicas.
+            var words = Quorums()
+            (words.r, words.w) = (.quorum, .quorum)
+            consistency = consistency.replaced(by: words).among(replicas)
+        }
+        if spec.needs.contains(.longTimeouts) { consistency.timeoutMs = 1200 }
+        options.consistency = consistency
+        sessions = Int.random(in: 2...8, using: &random)
+        keysPerKind = Int.random(in: 1...6, using: &random)
+        skewTenths = random.pick([0, 8, 10, 15])
+        steps = random.pick([150, 250, 250, 400])
+        stepMsMax = random.pick([5, 10, 20])
+        faults = Self.drawFaults(RunKind(of: seed), &random)
+        let count = max(2, faults.count / 2)
+        for trigger in spec.faults { faults += [Fault](repeating: trigger, count: count) }
+        faultOneIn = random.pick([4, 8, 15, 40])
+        flushesAndReshapes = random.oneIn(4)
+        options.valueSizeMax = random.pick([16 << 20, 1000, 4096])
+        if random.oneIn(8) { options.mailboxMax = random.pick([20, 100]) }
+        drawBounds(&random)
+        drawApart(seed)
+        suit(RunKind(of: seed), &random)
+        // An injected bug shows sooner in a run that has only what its kind and its needs ask for.
+        if spec.isFullMix { drawMix(seed) }
+        if spec.needs.contains(.focus) { focus(on: spec.faults, &random) }
+        if spec.needs.contains(.lull) { lulls = [steps / 2] }
+        if spec.needs.contains(.quickPurges) { options.purgeRestMs = 100 }
+        if spec.needs.contains(.longRun) { (steps, stepMsMax, faultOneIn) = (800, 20, 60) }
+        if spec.needs.contains(.pauses) {
+            (wishes, keysPerKind, skewTenths) = ([.join, .pause, .pause], 12, 0)
+        }
+        if spec.needs.contains(.missedFlushes) {
+            (flushesAfterCrashes, steps) = (true, 400)
+            (options.driftMsMax, options.weather.messageMs) = (1000, 30)
+        }
+        if spec.needs.contains(.contests) { keepToContests() }
+        if movesPartitions { drawMoves(seed, spec.needs) }
+    }
+
+    /// How partitions are copied, and whether keyspaces have an n of their own. Drawn apart.
+    private mutating func drawMoves(_ seed: UInt64, _ needs: [Need]) {
+        var apart = SeededRandom(seed: seed &* 3)
+        let bytes = [0, 1, 200, nil].randomElement(using: &apart) ?? nil
+        options.bounds.streamBytes =
+            needs.contains(.noStreaming) ? 0 : needs.contains(.streaming) ? 1 : bytes
+        guard needs.contains(.tiers) || needs.isEmpty && apart.oneIn(4) else { return }
+        let least = apart.oneIn(2) ? 2 : 1
+        keyspaces.allowReplicas(
+            least...max(least, min(options.nodes, options.n + 2)),
+            isTight: needs.contains(.tightQuorums) || needs.isEmpty && seed % 3 == 0)
+        flushesAndReshapes = false
+    }
+
+    private mutating func suit(_ kind: RunKind, _ random: inout SeededRandom) {
+        hasScans = kind == .flushes || kind == .moves
+        if kind == .moves {
+            (movesPartitions, flushesAndReshapes) = (true, false)
+            let waitsNs: [UInt64?] = [0, 0, 300_000_000, nil]
+            options.control.settleNs = waitsNs[Int.random(in: waitsNs.indices, using: &random)]
+        }
+        if kind == .pipelines {
+            pipelines = PipelinePlan(
+                &random, valueSizeMax: options.valueSizeMax, siblingKeys: keysPerKind)
+        }
+    }
+
+    /// See `Need.focus`.
+    private mutating func focus(on triggers: [Fault], _ random: inout SeededRandom) {
+        faults = triggers + triggers + faults.shuffled(using: &random).prefix(1)
+        faultOneIn = min(faultOneIn, 15)
+        (sessions, keysPerKind, flushesAndReshapes) = (8, min(keysPerKind, 2), false)
+    }
+
+    /// Nobody else does anything, and all that matters is how many contests there are.
+    private mutating func keepToContests() {
+        sessions = 0
+        pipelines?.clients = 0
+        steps *= 4
+        flushesAndReshapes = false
+    }
+
+    private mutating func drawBounds(_ random: inout SeededRandom) {
+        if random.oneIn(12) { options.bounds.writeBytes = random.pick([300, 2000]) }
+        if random.oneIn(12) { options.bounds.parkedBytes = random.pick([20, 500]) }
+        if random.oneIn(12) { options.bounds.lingering = random.pick([0, 3]) }
+        if random.oneIn(12) { options.bounds.siblings = random.pick([2, 8]) }
+        if random.oneIn(12) { options.bounds.tokenExceptions = random.pick([0, 3]) }
+    }
+
+    /// Bounds on passes, trees and collections, and rare faults, from a generator of their own.
+    private mutating func drawApart(_ seed: UInt64) {
+        var apart = SeededRandom(seed: ~seed)
+        if apart.oneIn(6) {
+            options.bounds.heavyWork = [1, 400, 3000].randomElement(using: &apart)
+        }
+        if apart.oneIn(6) { options.bounds.endings = [1, 3].randomElement(using: &apart) }
+        if apart.oneIn(5) { faults.append(.isolationAfterRead) }
+        if RunKind(of: seed) == .flushes, apart.oneIn(2) { faults.append(.flushAtReturn) }
+        drawPurgeRest(&apart)
+        // Who knows more of a key cannot be told, as after many writes.
+        if apart.oneIn(2) { options.bounds.guessesWildly = true }
+        if apart.oneIn(3) { options.bounds.refinesTrees = true }
+        options.bounds.inlineCells = [1, 1, 2, 4, 32].randomElement(using: &apart)
+        if options.bounds.inlineCells == 2 { options.bounds.loopBytes = 256 }
+    }
+
+    mutating func drawPurgeRest(_ random: inout SeededRandom) {
+        if random.oneIn(2) {
+            options.purgeRestMs = [600, 1500].randomElement(using: &random) ?? 600
+        }
+        // Longer than any message is on its way.
+        if faults.contains(.stragglers) { options.purgeRestMs = max(options.purgeRestMs, 4000) }
+    }
+
+    /// The faults of a hunt for an injected bug; `drawMix` replaces them in other runs.
+    private static func drawFaults(_ kind: RunKind, _ random: inout SeededRandom) -> [Fault] {
+        let often = Int.random(in: 2...6, using: &random)
+        let drawnApart = [
+            Fault.isolationAfterRead, .flushAtReturn, .linkCut, .hungDisk, .catchingUp,
+        ]
+        var faults = Fault.allCases.filter { !drawnApart.contains($0) && random.oneIn(often) }
+        // That is about votes and the log.
+        faults.removeAll { $0 == .copiedDisks }
+        if kind == .moves {
+            let apart: [Fault] = [.flush, .blackoutAfterRead, .wipedNode, .diskPutBack]
+            return faults.filter { !apart.contains($0) }
+        }
+        guard kind == .flushes else {
+            return faults.filter { $0 != .flush && $0 != .blackoutAfterRead }
+        }
+        // Those that no other kind has.
+        for fault in [Fault.blackoutAfterRead, .flush] where !faults.contains(fault) {
+            faults.append(fault)
+        }
+        return faults.filter { $0 != .wipedNode }
+    }
+
+    /// Whether so little may be under way that requests must come one after the other to succeed.
+    var isTight: Bool {
+        min(options.inFlightMax, options.parkedMax) <= Self.boundTight
+            || options.bounds.writeBytes != nil || options.bounds.parkedBytes != nil
+            || options.mailboxMax < 1000
+    }
+
+    /// Whether there are transactions with intents, which a power loss must not tear.
+    var hasDurableIntents: Bool {
+        workloads?.modes.contains(.ordered) == true && options.acknowledgesDurable
+            && options.featureLevel >= .intents
+    }
+
+    /// For people, in the order in which it matters.
+    var text: String {
+        let wal = options.acknowledgesDurable ? "always" : "relaxed"
+        let names = (faults.map(\.name) + (raftFaults?.faults.map(\.name) ?? []))
+            .joined(separator: ", ")
+        if isRaftOnly {
+            return "agreement: nodes \(options.nodes), zones \(options.zones), "
+                + "voters \(options.voters)\(options.startsFormed ? " and more" : ""); "
+                + "faults: \(names)"
+        }
+        let mode = options.featureLevel >= .orderedMode ? ", " + options.mode.rawValue : ""
+        return "nodes \(options.nodes), n \(options.n), zones \(options.zones), "
+            + "Q \(options.partitions), shards \(options.shards), wal-sync \(wal), "
+            + "r \(options.consistency.r), w \(options.consistency.w), "
+            + "pr \(options.consistency.pr), pw \(options.consistency.pw), "
+            + "keyspaces \(keyspaces.text), actors \(options.contextActorsMax), "
+            + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0)"
+            + "\(hasCollections ? ", collections" : "")"
+            + (workloads.map {
+                ", workloads \($0.features.map(\.rawValue)) \($0.modes.map(\.rawValue))"
+            } ?? "")
+            + ", level \(options.featureLevel)\(mode); faults: \(names)" + regionsText
+    }
+}

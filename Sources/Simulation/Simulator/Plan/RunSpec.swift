@@ -1,0 +1,56 @@
+internal import MartletInjection
+
+/// What a run must have. Its seed draws the rest.
+public struct RunSpec: Sendable {
+    /// Limits runs to one area. The raw value is the flag of `martlet-sim`.
+    public enum Emphasis: String, CaseIterable, Sendable {
+        case races, linearizable, atomicity, queries, regions
+    }
+
+    var needs: [Need] = []
+    /// These happen more often than others.
+    var faults: [Fault] = []
+    /// The workloads of sessions; nil for any.
+    var features: [Feature]?
+    var forcesRegions = false
+    /// Whether it has only what one bug needs. The control run of a search has no `bug`.
+    var isBugSearch = false
+    var bug: InjectedBug?
+
+    public init(_ emphasis: Emphasis? = nil) {
+        switch emphasis {
+        case .races: needs = [.races]
+        case .linearizable: needs = [.logs]
+        case .atomicity: needs = [.atomicity]
+        case .queries: needs = [.jobs]
+        case .regions: forcesRegions = true
+        case nil: break
+        }
+    }
+
+    /// Whether the run draws from all faults, operator actions and clients.
+    var isFullMix: Bool { !isBugSearch && needs.isEmpty }
+
+    var hasEmphasis: Bool { [.races, .logs, .jobs, .atomicity].contains(where: needs.contains) }
+
+    /// In the full mix few calls meet on one key and time limits cannot be checked, so some of its
+    /// seeds get an emphasis.
+    func drawingEmphasis(seed: UInt64) -> RunSpec {
+        guard isFullMix, RunKind(of: seed) == .data else { return self }
+        var spec = self
+        switch seed % 7 {
+        case 0: spec.needs = [.races]
+        case 1: spec.needs = [.logs]
+        case 2: spec.needs = [.atomicity]
+        case 3 where seed % 3 == 0: spec.needs = [.jobs]
+        default: break
+        }
+        return spec
+    }
+
+    /// Runs a seed to its end, or to its first broken rule. Keeping the last `eventsMax` events makes
+    /// it much slower.
+    public func run(_ seed: UInt64, eventsMax: Int = 0) throws -> SimulationResult {
+        try SimulationResult(Plan(seed: seed, self), eventsMax: eventsMax)
+    }
+}
