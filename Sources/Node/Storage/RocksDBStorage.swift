@@ -48,6 +48,7 @@ public final class RocksDBStorage: StorageEngine {
     /// Whether a write was refused because a flush or compaction had found no space, and none was
     /// taken since. RocksDB tries again every five seconds.
     private let isFlushMissing = Atomic(false)
+    private let probedFailures = Atomic<UInt64>(0)
     private let freeBytesNow = Atomic<UInt64>(0)
     private let rangeDeletions = Atomic<Int>(0)
     private let bytesSinceSpaceCheck = Atomic<Int>(0)
@@ -290,7 +291,18 @@ public final class RocksDBStorage: StorageEngine {
 
     public func checkSpace() throws(StorageError) -> SpaceState {
         try checkSpace(pendingBytes: 0)
+        if measuredSpace < .exhausted { probeAfterFailedFlush() }
         return spaceState
+    }
+
+    /// After a flush has found no space, RocksDB refuses writes until it has retried, which can be
+    /// seconds after the space is back. An empty batch finds that out before a client's write does.
+    private func probeAfterFailedFlush() {
+        let failures = handles.property(.backgroundErrors, .objects)
+        let isNew = probedFailures.exchange(failures, ordering: .relaxed) != failures
+        guard isNew || isFlushMissing.load(ordering: .relaxed) else { return }
+        // The next real write reports any other error.
+        _ = try? write(WriteBatch(), mayStall: false)
     }
 
     /// Measures as if `pendingBytes` were written already: one batch of large values may be larger

@@ -227,7 +227,7 @@ enum FullDisk {
 
         // Before RocksDB has seen that there is space again.
         try FileManager.default.removeItem(atPath: ballast)
-        _ = try storage.checkSpace()
+        check(try storage.checkSpace() == .exhausted, "is ready before it takes writes")
         let batch = Sample.batch(100..<101, valueSize: 10)
         check(try storage.write(batch, mayStall: true) == .diskFull, "took a write too early")
         check(storage.spaceState == .exhausted, "says that it takes writes")
@@ -235,13 +235,15 @@ enum FullDisk {
 
         // It tries again by itself.
         let deadline = ContinuousClock.now + .seconds(60)
-        while try storage.write(batch, mayStall: true) != .written {
+        while try storage.checkSpace() != .ample {
             check(ContinuousClock.now < deadline, "never takes writes again")
             usleep(10_000)
         }
-        check(storage.spaceState == .ample, "takes writes and says that it does not")
-        check(try storage.countKeys() == 101, "keys are missing")
+        check(try storage.write(batch, mayStall: true) == .written, "is ready and refuses a write")
         storage.close()
+        let reopened = try RocksDBStorage(options(disk))
+        check(try reopened.countKeys() == 101, "keys are missing")
+        reopened.close()
     }
 
     /// Writes to a new file until there is no space left.
