@@ -277,7 +277,8 @@ public struct ControlPlane: Sendable {
         case .fetch: tell(.requested(by: node), now: now, into: &effects)
         case .levelRequest(let request): answer(request, of: node, now: now, into: &effects)
         case .announcement(let round, let build):
-            builds[node] = build
+            // A late one from the peer's previous process must not replace its last handshake.
+            if builds[node]?.levels ?? build.levels == build.levels { builds[node] = build }
             decide(.announced(by: node, round: round, build), now: now, into: &effects)
         case .inquiry: effects.append(.gather(for: node))
         case .progress(let progress):

@@ -86,6 +86,19 @@ import Testing
         #expect(queue.next() == .send(Self.leader, .announcement(round: 7, build)))
     }
 
+    @Test func `a late announcement of an upgraded member does not block the finalization`() {
+        var plane = ControlPlane(
+            id: topology.members[1].id, topology: topology, consensus: log, promise: nil, seed: 1)
+        let late = ControlMessage.announcement(
+            round: 0, NodeBuild(levels: .initial ... .collections))
+        var effects: [ControlPlane.Effect] = []
+        plane.apply(
+            .connected(to: Self.leader, levels: FeatureLevel.supported), now: Self.now,
+            into: &effects)
+        plane.apply(.received(late, from: Self.leader), now: Self.now, into: &effects)
+        #expect(plane.obstacle(toFinalizing: .highest) == nil)
+    }
+
     @Test func `a directory from before finalization is raised before it catches up`() {
         var step: [UInt8] = []
         TopologyStep(from: topology, to: finalized).encode(into: &step)
