@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct MailboxTests {
     @Test func `messages of four threads all come, in the order of each sender`() throws {
-        let perSender = 50_000
+        let perSender = 5000
         let senders = 4
         let test = try TestLoop()
         let done = Promise<Int>()

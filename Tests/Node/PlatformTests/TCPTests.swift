@@ -1,3 +1,4 @@
+import Foundation
 import MartletEssentials
 import MartletPlatform
 import Synchronization
@@ -59,20 +60,20 @@ import Testing
             handler.drained = produce
             return handler
         }
-        let done = Promise<[Int]>()
+        let done = Promise<[UInt8]>()
         client.loop.connect(to: address) {
             let handler = ClosureHandler()
-            var counts = [Int](repeating: 0, count: 256)
-            var resume: Timer?
+            var received: [UInt8] = []
+            var resume: MartletPlatform.Timer?
             handler.connected = { stream in
                 stream.write([1])
                 // Time and again the client stops reading, so that the server's socket fills.
-                resume = Timer(loop: client.loop) { stream.resumeReading() }
+                resume = MartletPlatform.Timer(loop: client.loop) { stream.resumeReading() }
                 resume?.set(afterMs: 1, repeatingEveryMs: 1)
             }
             var sincePause = 0
             handler.received = { stream, bytes in
-                for byte in bytes { counts[Int(byte)] += 1 }
+                received.append(contentsOf: bytes)
                 sincePause += bytes.count
                 if sincePause > 4 << 20 {
                     sincePause = 0
@@ -82,13 +83,16 @@ import Testing
             handler.closed = { _, error in
                 #expect(error == nil)
                 resume?.close()
-                done.keep(counts)
+                done.keep(received)
             }
             return handler
         }
-        let counts = try done.wait()
-        #expect(counts.reduce(0, +) == total)
-        #expect(counts[1...250].filter { $0 % chunkBytes != 0 }.count <= 1)
+        var expected = Data()
+        for chunk in 1...total / chunkBytes + 1 {
+            expected.append(Data(repeating: UInt8(chunk % 256), count: chunkBytes))
+        }
+        let isComplete = Data(try done.wait()) == expected.prefix(total)
+        #expect(isComplete)
         let most = try queuedMost.wait()
         #expect(most > 0)
         #expect(most <= queuedBytesMax + chunkBytes)

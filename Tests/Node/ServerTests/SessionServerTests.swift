@@ -173,7 +173,8 @@ extension ProcessTests {
             }
             #expect(try eventually { try expired() })
             for key in 0..<20 { try client.run("SET", "\(key)", "v") }
-            #expect(try expired())
+            // The count is interpolated until the histogram's last bucket has passed.
+            #expect(try eventually { try expired() })
         }
 
         @Test func `keys are counted soon after a start, though they are written to meanwhile`()

@@ -19,10 +19,20 @@ struct Ballast {
     /// Writes so many bytes through `node`.
     init(_ name: String = "ballast", bytes: Int, at node: Server) throws {
         keys = (0..<bytes / Self.valueSize).map { "\(name):\($0)" }
-        let replies = try ask(node) { index in
+        let set = { [keys] (index: Int) in
             [Array("SET".utf8), Array(keys[index].utf8), Self.value(index)]
         }
-        if let refusal = replies.first(where: { $0 != .ok }) { throw Failure("SET: \(refusal)") }
+        for (index, reply) in try ask(node, set).enumerated() where reply != .ok {
+            // On a busy machine, a flush can stall the load for longer than the request timeout.
+            guard reply.isError("NOQUORUM") || reply.isError("OVERLOADED") else {
+                throw Failure("SET: \(reply)")
+            }
+            let connection = try node.connect()
+            try wait(for: "a write that had failed with \(reply)") {
+                try connection.send(RedisConnection.encode(set(index)))
+                return try connection.receive() == .ok
+            }
+        }
     }
 
     /// The keys of which `node` does not answer what was written.
