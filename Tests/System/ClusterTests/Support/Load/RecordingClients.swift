@@ -4,8 +4,6 @@ import MartletRESP
 import MartletTestSupport
 import Synchronization
 
-@testable import class MartletSimulator.LogHistory
-
 /// A client of each node, which uses a register, a queue, a lock and a bank, and records its calls.
 final class RecordingClients: Sendable {
     private struct Record {
