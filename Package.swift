@@ -411,7 +411,12 @@ let package = Package(
                 "Commands", "EngineInterface", "Essentials", "Jobs", "Membership", "PeerProtocol",
                 "Placement", "RESP", "Records", "Scripting", "Sessions",
             ]),
-        tests("SimulatorTests", ["ControlPlane", "Engine", "Membership", "Simulator"]),
+        tests(
+            "SimulatorTests",
+            [
+                "ControlPlane", "Engine", "Injection", "Membership", "Objects", "Placement", "RESP",
+                "Records", "Simulator",
+            ]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),
         tests(

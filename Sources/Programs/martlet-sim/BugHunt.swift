@@ -21,10 +21,9 @@ struct BugHunt: Sendable {
 
     init(_ options: Options) throws(Failure) {
         try Self.checkBuild()
-        if let name = options.bug {
-            bugs = [try Self.bug(named: name)]
-        } else {
-            bugs = BugSearch.all
+        let chosen = try options.bug.map { name throws(Failure) in [try Self.bug(named: name)] }
+        bugs = (chosen ?? BugSearch.all).map { bug in
+            options.unguidedSeeds.map { bug.unguided(options.spec, seedsMax: $0) } ?? bug
         }
         firstSeed = options.firstSeed ?? 1
         kind = options.kind

@@ -45,8 +45,9 @@ internal import MartletSimulator
 
     private static func runOne(_ seed: UInt64, _ options: Options) throws(Failure) -> ExitStatus {
         let bug = try options.bug.map { name throws(Failure) in try BugHunt.bug(named: name) }
-        var result = try simulate(seed, options, with: bug)
-        if !result.findings.isEmpty || options.wantsTrace {
+        var result = try simulate(
+            seed, options, with: bug, eventsMax: options.wantsTrace ? options.events : 0)
+        if !result.findings.isEmpty, !options.wantsTrace, !options.shrinks {
             // The same run again, this time with its events.
             result = try simulate(seed, options, with: bug, eventsMax: options.events)
         }
@@ -65,7 +66,9 @@ internal import MartletSimulator
         _ seed: UInt64, _ options: Options, with bug: BugSearch? = nil, eventsMax: Int = 0
     ) throws(Failure) -> SimulationResult {
         do {
-            return try (bug?.spec ?? options.spec).run(seed, eventsMax: eventsMax)
+            let spec = bug?.spec ?? options.spec
+            if options.shrinks { return try Shrinker.shrink(seed, spec, eventsMax: eventsMax) }
+            return try spec.run(seed, eventsMax: eventsMax)
         } catch {
             throw .failed("seed \(seed): \(error)")
         }
@@ -109,7 +112,8 @@ internal import MartletSimulator
         }
         let result = try simulate(first.seed, options, eventsMax: options.events)
         Output.write("\n" + Report.text(of: result))
-        let flag = options.emphasis.map { " " + $0 } ?? ""
-        Output.write("again: martlet-sim --seed \(first.seed)\(flag)\n")
+        let command = (["martlet-sim --seed \(first.seed)"] + options.replayFlags).joined(
+            separator: " ")
+        Output.write("again: \(command)\nsmaller: \(command) --shrink\n")
     }
 }

@@ -19,6 +19,9 @@ struct Options: Sendable, Equatable {
     /// How many of a run's last events to print.
     var events = 60
     var wantsTrace = false
+    var shrinks = false
+    var isLong = false
+    var excusesRaces = true
     var wantsJSON = false
     var wantsBugs = false
     /// Whether a pair of faults and actions that no run exercised is a failure.
@@ -29,6 +32,8 @@ struct Options: Sendable, Equatable {
     var bug: String?
     /// The file with the seeds that last found each bug.
     var recordPath: String?
+    /// How many ordinary runs may search for each bug; nil for runs that are tailored to it.
+    var unguidedSeeds: Int?
     var wantsHelp = false
     var wantsVersion = false
 
@@ -54,14 +59,20 @@ struct Options: Sendable, Equatable {
                             restored or copied); with --bug: look for it in these
           --races           only race and block clients, and check that the histories are
                             linearizable and that waiters are served
+          --stalls          only contend for one ordered key, while nodes stall
           --linearizable    only use linearizable keys under faults, and check that the
                             histories are strictly serializable
           --queries         only run cluster-wide jobs under faults, and check their results
           --atomicity       only run transactions on strict keys under faults
           --regions         give every run two or three regions, and a WAN between them
+          --long            make every run long: up to nine nodes, and many kinds of clients at once
+          --strict-order    do not excuse ordered commands that race while a node or link is out
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
-          --seed N          run seed N alone, and print its last events if a rule is broken
+          --seed N          run seed N alone; if a rule is broken, print its last events and the
+                            history of the key concerned
+          --shrink          with --seed: show a run with fewer faults and operations that breaks the
+                            same rule (tries up to \(Shrinker.runsMax) runs)
           --trace           with --seed: print the last events in any case
           --events N        how many events to print (default 60)
           --jobs J          run J seeds at once (default: one per CPU)
@@ -69,6 +80,8 @@ struct Options: Sendable, Equatable {
           --bug NAME        the same with one of them; with --seed: run that seed with it
           --record FILE     with --bugs or --bug: first try the seed that FILE lists for each bug,
                             and write the seeds that found the bugs to FILE
+          --unguided N      with --bugs or --bug: search in N ordinary runs for each bug, instead of
+                            in runs that are tailored to it
           --json            print the summary as JSON
           --help, -h        print this
           --version         print the version
@@ -118,12 +131,15 @@ struct Options: Sendable, Equatable {
 
     private static let valued = [
         "--seeds", "--seconds", "--kind", "--first-seed", "--seed", "--events", "--jobs", "--bug",
-        "--record",
+        "--record", "--unguided",
     ]
 
     private mutating func takeFlag(_ name: String) throws(Failure) -> Bool {
         switch name {
         case "--trace": wantsTrace = true
+        case "--shrink": shrinks = true
+        case "--long": isLong = true
+        case "--strict-order": excusesRaces = false
         case "--json": wantsJSON = true
         case "--bugs": wantsBugs = true
         case _ where Self.emphases.contains(name): emphasis = name
@@ -152,6 +168,7 @@ struct Options: Sendable, Equatable {
         case "--bug":
             bug = value
             wantsBugs = true
+        case "--unguided": unguidedSeeds = try Self.number(name, value, 1...10_000_000)
         case "--record": recordPath = value
         case "--events": events = try Self.number(name, value, 1...1_000_000)
         default: jobs = try Self.number(name, value, 1...1024)
@@ -165,11 +182,16 @@ struct Options: Sendable, Equatable {
             ("--bugs", "--seconds"), ("--bug", "--bugs"),
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
             ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
-            ("--record", "--seed"), ("--record", "--kind"),
+            ("--record", "--seed"), ("--record", "--kind"), ("--unguided", "--record"),
+            ("--unguided", "--seed"), ("--strict-order", "--bug"),
+            ("--strict-order", "--bugs"),
         ] + emphasisConflicts where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }
-        if recordPath != nil, !wantsBugs { throw .usage("'--record' needs '--bugs' or '--bug'") }
+        for name in ["--record", "--unguided"] where given.contains(name) && !wantsBugs {
+            throw .usage("'\(name)' needs '--bugs' or '--bug'")
+        }
+        if shrinks, seed == nil { throw .usage("'--shrink' needs '--seed'") }
         if wantsTrace, seed == nil { throw .usage("'--trace' needs '--seed'") }
     }
 
@@ -202,6 +224,15 @@ extension Options {
 
     /// Runs without an injected bug.
     var spec: RunSpec {
-        RunSpec(emphasis.flatMap { .init(rawValue: String($0.dropFirst(2))) })
+        var spec = RunSpec(
+            emphasis.flatMap { .init(rawValue: String($0.dropFirst(2))) }, isLong: isLong)
+        spec.excusesRaces = excusesRaces
+        return spec
+    }
+
+    /// The flags that a replay of one seed must repeat.
+    var replayFlags: [String] {
+        [emphasis, isLong ? "--long" : nil, excusesRaces ? nil : "--strict-order"].compactMap(
+            \.self)
     }
 }

@@ -8,18 +8,28 @@ enum Report {
     static func text(of result: SimulationResult) -> String {
         var text = "seed \(result.seed): \(result.plan)\n"
         text += "commit \(commit)\n"
-        if !result.events.isEmpty {
-            let rows = result.events.map { event in
-                ["\(event.timeUs / 1000).\(padded(event.timeUs % 1000)) ms", event.who, event.what]
-            }
-            text += "\n" + Output.columns(rows, right: [0]) + "\n"
+        if !result.events.isEmpty { text += self.text(of: result.events, title: "last events") }
+        if let history = result.history, !history.events.isEmpty {
+            let title =
+                history.keys.isEmpty
+                ? "faults" : "history of " + history.keys.joined(separator: ", ")
+            text += self.text(of: history.events, title: title)
         }
         for finding in result.findings {
             text += "BROKEN at \(finding.timeMs) ms, \(finding.checker): \(finding.text)\n"
         }
         if result.findings.isEmpty { text += "every rule was kept\n" }
         let hash = String(result.fingerprint, radix: 16)
+        text += "\(result.exercise.faults.total) faults and actions, "
+        text += "\(result.operationCount) operations\n"
         return text + "\(result.virtualMs) virtual ms, trace hash \(hash)\n"
+    }
+
+    private static func text(of events: [TracedEvent], title: String) -> String {
+        let rows = events.map {
+            ["\($0.timeUs / 1000).\(padded($0.timeUs % 1000)) ms", $0.who, $0.what]
+        }
+        return "\n\(title):\n" + Output.columns(rows, right: [0]) + "\n"
     }
 
     private static func padded(_ number: UInt64) -> String {
@@ -40,8 +50,8 @@ enum Report {
         for row in totals.exercise.agreement.rows where row.count == 0 {
             text += "\nWARNING: no run saw '\(row.name)'\n"
         }
-        text += judged(totals.exercise) + self.text(of: totals.exercise.pairs)
-        text += self.text(of: totals.exercise.coverage)
+        text += self.text(of: totals.exercise.pairs)
+        text += self.text(of: totals.exercise.coverage) + checkedShare(totals.exercise)
         let hours = Double(totals.virtualMs) / 3_600_000
         text += "\n\(Figures.grouped(totals.seeds)) seeds, "
         text += "\(Figures.decimal(hours, digits: 1)) virtual hours in "
@@ -72,19 +82,12 @@ enum Report {
         return text
     }
 
-    /// Below this share of what was acknowledged too much goes unseen.
-    private static let judgedPercentMin = 95
-
-    private static func judged(_ exercise: Exercise) -> String {
-        let (judged, all) = (exercise.acknowledgedAndJudged, exercise.acknowledged)
+    private static func checkedShare(_ exercise: Exercise) -> String {
+        let (checked, all) = (exercise.fullyChecked.total, exercise.operations.total)
         guard all > 0 else { return "" }
-        let percent = 100 * Double(judged) / Double(all)
-        var text = "\njudged \(Figures.grouped(judged)) of \(Figures.grouped(all)) "
-        text += "acknowledged operations (\(Figures.decimal(percent, digits: 1)) %)\n"
-        if percent < Double(judgedPercentMin) {
-            text += "WARNING: less than \(judgedPercentMin) % of them were judged\n"
-        }
-        return text
+        let percent = Figures.decimal(100 * Double(checked) / Double(all), digits: 1)
+        return "\n\(Figures.grouped(checked)) of \(Figures.grouped(all)) acknowledged operations "
+            + "(\(percent) %) got the full check of their mode\n"
     }
 
     static func json(
@@ -137,6 +140,8 @@ enum Report {
             ("judged", totals.exercise.judged), ("excuses", totals.exercise.excuses),
             ("agreement", totals.exercise.agreement),
             ("runs with", totals.exercise.pairs.happened),
+            ("operations", totals.exercise.operations),
+            ("fully checked", totals.exercise.fullyChecked),
         ]
     }
 

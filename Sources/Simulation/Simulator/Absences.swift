@@ -35,10 +35,15 @@ struct Absences {
         views.removeAll { $0.place.node == node }
     }
 
-    /// The most of these nodes that one shard has taken for gone at once, during that time.
-    func mostGone(of nodes: Set<NodeNumber>, from startNs: UInt64, to endNs: UInt64) -> Int {
-        (past + views.map { ($0, .max) })
-            .filter { $0.view.sinceNs <= endNs && $0.untilNs >= startNs }
+    /// The most of these nodes that one shard of an observer has taken for gone at once.
+    func mostGone(
+        of nodes: Set<NodeNumber>, by observers: [Int], during timeNs: ClosedRange<UInt64>
+    ) -> Int {
+        [past, views.map { ($0, .max) }].joined()
+            .filter {
+                timeNs.overlaps($0.view.sinceNs...$0.untilNs)
+                    && observers.contains($0.view.place.node)
+            }
             .map { $0.view.refusing.union($0.view.dead).intersection(nodes).count }.max() ?? 0
     }
 

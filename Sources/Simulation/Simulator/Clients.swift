@@ -92,7 +92,8 @@ struct Clients {
         return lost
     }
 
-    /// Whether its client still waits. It gives up after 1.5 s, and the request may run all the same.
+    /// Whether its client still waits. It gives up after 1.5 s, and the request may run all the
+    /// same.
     func isAwaited(_ number: UInt64, nowNs: UInt64) -> Bool {
         openPlace(of: number) != nil && nowNs <= self[number].atNs + 1_500_000_000
     }

@@ -90,7 +90,7 @@ extension Cluster {
         trace.note(.replies, self[request.node].name, "\(command) → \(text)")
     }
 
-    private func text(of reply: Reply, key: [UInt8]) -> String {
+    func text(of reply: Reply, key: [UInt8]) -> String {
         switch reply {
         case .simple(let text), .error(let text): return text
         case .integer(let value): return "\(value)"

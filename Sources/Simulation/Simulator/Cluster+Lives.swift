@@ -199,6 +199,7 @@ extension Cluster {
         func drain(until isDone: (ClientDesk.DrainRemainder) -> Bool) -> Bool {
             wait(msMax: 1000, stepMs: UInt64(ClientDesk.drainTickMs)) {
                 guard self[index].process === process else { return true }
+                outages.note(.down(index), atNs: timeNs)
                 for (loop, host) in hosts.enumerated() {
                     host.post { remainders[loop] = host.desk.drainTicked() }
                 }
@@ -308,6 +309,7 @@ extension Cluster {
         if self[index].process?.raising != nil, random.oneIn(2) { governance.finishRaising(index) }
         for host in self[index].process?.sessions.hosts ?? [] { host.breakConnections() }
         self[index].process = nil
+        outages.note(self[index].isRetired ? .retired(index) : .down(index), atNs: timeNs)
         absences.noteEnd(of: index, atNs: timeNs)
         self[index].fuse = nil
         self[index].stall = nil

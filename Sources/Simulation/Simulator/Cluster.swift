@@ -91,6 +91,7 @@ final class Cluster {
     var agreement = Agreement()
     var talk = Talk()
     var absences = Absences()
+    var outages = Outages()
     /// Who waits for a reply besides its client. Looked up and never iterated.
     var listeners: [UInt64: (Reply) -> Void] = [:]
     /// What admins were told, by their tokens.
@@ -297,11 +298,16 @@ final class Cluster {
         nextTickNs += DataPlane.tickMs * 1_000_000
         ticks += 1
         let ticksControl = ticks % (options.controlTickMs / DataPlane.tickMs) == 0
+        let ticksIdle = !options.skipsIdleTicks || ticks.isMultiple(of: 5)
         let ticksClock = ticks % (CommonClock.tickMs / DataPlane.tickMs) == 0
         let ticksDetector = ticks % (FailureDetector.tickMs / DataPlane.tickMs) == 0
         for machine in nodes where machine.isRunning && !machine.isPaused {
             let index = machine.index
-            for shard in 0..<shardCount(index) { post(.ticked, to: index, shard: shard) }
+            for (shard, state) in (machine.process?.shards ?? []).enumerated() {
+                if exchange(&state.wasActive, with: false) || ticksIdle {
+                    post(.ticked, to: index, shard: shard)
+                }
+            }
             if ticksControl {
                 governance.control(.ticked, at: index)
                 mail.tickAddresses(index)
@@ -309,6 +315,7 @@ final class Cluster {
             if ticksDetector { governance.tickDetector(index) }
             if ticksClock { governance.tickClock(index) }
         }
+        if options.hasDetectors { noteOutages() }
         onTick?()
         if ticks.isMultiple(of: 10) { observer?(.sampled) }
         if !options.acknowledgesDurable, ticks % 100 == 0 {

@@ -55,6 +55,8 @@ struct ClusterOptions {
     /// Whether the others have become voters before the run begins.
     var startsFormed = true
     var controlTickMs = ControlPlane.tickMs
+    /// Whether a shard without work gets only some of its ticks, as on a busy machine.
+    var skipsIdleTicks = false
     var control = ControlPlane.Settings()
     /// The highest feature level of each node's first build; nil for a run without upgrades.
     var builds: [FeatureLevel]?

@@ -247,13 +247,21 @@ struct Disk {
         _ = sync(survivors)
         var lost: [ObjectKey] = []
         for batch in unsynced {
-            for change in batch.changes {
-                if let key = Self.key(of: change), !lost.contains(key) { lost.append(key) }
+            for key in batch.changes.flatMap(Self.keys) where !lost.contains(key) {
+                lost.append(key)
             }
         }
         written = durable
         unsynced = []
         return lost
+    }
+
+    /// Including the keys of an intent, which may be the only copy of a committed write.
+    private static func keys(of change: WriteBatch.Change) -> [ObjectKey] {
+        if case .put(.meta, let key, let value) = change, key.starts(with: IntentRecord.keysStart) {
+            return IntentRecord(Record(key: key, value: value))?.writes.map(\.key) ?? []
+        }
+        return key(of: change).map { [$0] } ?? []
     }
 
     /// What a change adds to, be it as a replica or as a hint.

@@ -171,6 +171,8 @@ final class Process {
         var clockReadNs: UInt64 = 0
         /// The loop stands still in the midst of a pass.
         var isStalled = false
+        /// Whether the data plane has had an effect since the last tick.
+        var wasActive = false
         /// What the shard's timer is set to; .max for nothing.
         var wakeNs = UInt64.max
         /// What this pass has stored so far.

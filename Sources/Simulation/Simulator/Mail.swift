@@ -112,21 +112,24 @@ struct Mail {
     /// Returns when the message arrives, or what is given where it does not.
     @discardableResult
     func dispatch(_ envelope: Network.Envelope, notBeforeNs leastNs: UInt64 = 0) -> UInt64 {
-        if cluster.wideArea?.loses(envelope, &cluster.random) == true { return leastNs }
-        switch cluster.network.rules[Network.Way(from: envelope.from, to: envelope.to)] {
-        case .lose: return leastNs
-        case .hold:
-            cluster.network.hold(envelope)
+        let isLostOnWAN = cluster.wideArea?.loses(envelope, &cluster.random) == true
+        let rule =
+            isLostOnWAN
+            ? .lose : cluster.network.rules[Network.Way(from: envelope.from, to: envelope.to)]
+        if rule == .hold { cluster.network.hold(envelope) }
+        if rule == .double { planArrival(envelope, notBeforeNs: leastNs) }
+        guard rule != .lose, rule != .hold,
+            !cluster.random.happens(oneIn: cluster.weather.lossOneIn)
+        else {
+            noteOutage(envelope)
             return leastNs
-        case .double: planArrival(envelope, notBeforeNs: leastNs)
-        case nil: break
         }
-        guard !cluster.random.happens(oneIn: cluster.weather.lossOneIn) else { return leastNs }
         let arrivalNs = planArrival(envelope, notBeforeNs: leastNs)
         guard cluster.random.happens(oneIn: cluster.weather.duplicateOneIn) else {
             return arrivalNs
         }
         cluster.duplicatedNs = cluster.timeNs
+        noteOutage(envelope)
         planArrival(envelope, notBeforeNs: leastNs)
         return arrivalNs
     }
@@ -142,8 +145,17 @@ struct Mail {
         if cluster.weather.keepsOrder {
             arrivalNs = cluster.network.enqueue(envelope, dueNs: arrivalNs)
         }
+        let usualMs = max(1, cluster.options.weather.messageMs)
+        if ms > usualMs || !cluster.weather.keepsOrder || cluster.wideArea?.slows(envelope) == true
+        {
+            noteOutage(envelope, forNs: delayNs)
+        }
         cluster.plan(.arrival(envelope), inNs: arrivalNs - cluster.timeNs)
         return arrivalNs
+    }
+
+    private func noteOutage(_ envelope: Network.Envelope, forNs ns: UInt64 = 0) {
+        cluster.outages.note(.link(envelope.from, envelope.to), atNs: cluster.timeNs, forNs: ns)
     }
 
     func arrive(_ envelope: Network.Envelope) {
@@ -238,6 +250,9 @@ struct Mail {
     ///
     /// - Parameter refuses: whether their next attempts to connect are rejected, or get no answer.
     func close(_ one: Int, _ other: Int, refuses: Bool = true) {
+        if cluster[one].isRunning, cluster[other].isRunning {
+            cluster.outages.note(.link(one, other), atNs: cluster.timeNs)
+        }
         for (index, peer) in [(one, other), (other, one)] {
             let number = cluster[peer].number
             for shard in 0..<cluster.shardCount(index) {

@@ -228,6 +228,7 @@ struct NodeLoop {
         let logged = after.logWrites - before.logWrites
         let writes = after.writes - before.writes - standIns - logged + renewed + coverings
         guard !effects.isEmpty || writes > 0 else { return }
+        state.wasActive = true
         note(effects, writes: Int(writes))
         state.effects.append(contentsOf: effects)
     }

@@ -1,4 +1,5 @@
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRecords
@@ -35,6 +36,15 @@ struct TopologyHistory {
         epochs.map(\.topology).filter { $0.epoch >= epoch }
     }
 
+    /// The operator actions that have taken effect.
+    var actions: [(ns: UInt64, name: String)] {
+        zip(epochs, epochs.dropFirst()).flatMap { earlier, later in
+            Set(later.topology.actions(since: earlier.topology)).sorted().map {
+                (later.sinceNs, $0)
+            }
+        }
+    }
+
     var newest: Topology? { epochs.last?.topology }
 
     func contains(where predicate: (Topology) -> Bool) -> Bool {
@@ -44,6 +54,12 @@ struct TopologyHistory {
     /// Those by which the operation can have been carried out so far, ascending.
     func topologies(since operation: History.Operation) -> [Topology] {
         since(operation).map(\.topology)
+    }
+
+    /// Those that some node can have used in that time, if none lags by more than `lagNs`.
+    func topologies(during timeNs: ClosedRange<UInt64>, lagNs: UInt64) -> [Topology] {
+        let first = epochs.lastIndex { $0.sinceNs + lagNs < timeNs.lowerBound } ?? 0
+        return epochs[first...].filter { $0.sinceNs <= timeNs.upperBound }.map(\.topology)
     }
 
     /// Whether regions may have changed the numbers that it needs since it began.

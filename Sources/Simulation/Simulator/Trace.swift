@@ -46,6 +46,8 @@ struct Trace {
     var names = ActorNames()
     var timeNs: UInt64 = 0
     private var events: [Event] = []
+    /// Kept whatever the topics are.
+    private(set) var faults: [Event] = []
     /// Older events are forgotten past this.
     var eventsMax = Int.max
     /// The key that each request under way is about, since answers do not name it.
@@ -61,6 +63,7 @@ struct Trace {
     mutating func note(
         _ topic: Topics, _ who: @autoclosure () -> String, _ what: @autoclosure () -> String
     ) {
+        if topic == .faults { faults.append(Event(timeNs: timeNs, who: who(), what: what())) }
         if topics.contains(topic) { append(who(), what()) }
     }
 

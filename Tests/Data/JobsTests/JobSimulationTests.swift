@@ -11,7 +11,7 @@ import Testing
     }
 
     @Test func `the check notices a job that reads one replica`() throws {
-        var spec = RunSpec(.queries)
+        var spec = RunSpec(.queries, isLong: true)
         spec.needs.append(.fastJobs)
         let isNoticed = try (UInt64(1)...40).contains { seed in
             try spec.run(seed).findings

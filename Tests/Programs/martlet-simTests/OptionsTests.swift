@@ -15,6 +15,14 @@ import Testing
         }
     }
 
+    @Test func `a replay repeats the flags that change a run`() throws {
+        let flags = ["--stalls", "--long", "--strict-order"]
+        let options = try Options(flags + ["--jobs", "1"])
+        #expect(options.replayFlags == flags)
+        #expect(options.spec.isLong && !options.spec.excusesRaces)
+        #expect(throws: (any Error).self) { try Options(["--shrink"]) }
+    }
+
     @Test func `options take their values either way`() throws {
         let options = try Options(["--seeds", "7", "--first-seed=18446744073709551615", "--json"])
         #expect(options.seeds == 7)

@@ -1,4 +1,5 @@
 import Foundation
+import MartletInjection
 import Testing
 
 @testable import MartletSimulator
@@ -21,7 +22,7 @@ import Testing
         "skipsTransactionOnce", "publishesOwnExpiry", "purgesHeldKeys", "evictsLocally",
         "journalsOnlyOwnWrites",
     ])
-    func `a deliberate bug is found`(name: String) throws {
+    func `an injected bug is found`(name: String) throws {
         let bug = try #require(BugSearch.all.first { $0.name == name })
         let caught = try #require(try bug.run(firstSeed: recordedSeed(of: name) ?? 1))
         #expect(bug.checkers.contains(caught.finding.checker))
@@ -35,10 +36,30 @@ import Testing
         #expect(bug.firstCounted(among: [unrelated, related]) == related)
     }
 
-    @Test func `every deliberate bug says what it does and how far to search`() {
-        #expect(BugSearch.all.count >= 60)
-        #expect(Set(BugSearch.all.map(\.name)).count == BugSearch.all.count)
-        #expect(BugSearch.all.allSatisfy { !$0.summary.isEmpty && $0.seedsMax > 0 })
-        #expect(BugSearch.all.filter(\.checkers.isEmpty).map(\.name) == [])
+    @Test func `every bug has a search or a test that injects it`() throws {
+        #expect(BugSearch.all.allSatisfy { !$0.checkers.isEmpty && $0.seedsMax > 0 })
+        let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(
+            path: "../../Data/EngineTests")
+        for bug in InjectedBug.allCases {
+            guard let test = bug.row.test else { continue }
+            let text = try String(
+                contentsOf: folder.appending(path: test + ".swift"), encoding: .utf8)
+            let isInjected = text.contains(".\(bug)")
+            #expect(isInjected, "\(test) does not inject \(bug)")
+        }
+    }
+
+    @Test func `a failing run shrinks, and shows the history of its key`() throws {
+        let bug = try #require(BugSearch.all.first { $0.name == "lastWriterWins" })
+        let seed = try #require(try bug.run(firstSeed: 1)).seed
+        let (original, small) = (
+            try bug.spec.run(seed), try Shrinker.shrink(seed, bug.spec, runsMax: 30)
+        )
+        #expect(small.findings.first?.checker == original.findings.first?.checker)
+        #expect(small.operationCount < original.operationCount)
+        let history = try #require(small.history)
+        let key = try #require(history.keys.first?.split(separator: " ").first)
+        let requests = history.events.filter { $0.what.hasPrefix("request") }
+        #expect(requests.count > 1 && requests.allSatisfy { $0.what.contains(" \(key)") })
     }
 }

@@ -5,7 +5,7 @@ import Testing
 /// Whole clusters, drawn from fixed seeds. `tools/soak` runs fresh ones.
 @Suite struct SimulationTests {
     /// Not those that `tools/test` gives to `martlet-sim`.
-    private static let seeds = Array(UInt64(1000)..<1100)
+    private static let seeds = Array(UInt64(1000)..<1200)
 
     /// A run is the most expensive thing here, and one serves several tests.
     private static let results = Mutex<[UInt64: SimulationResult]>([:])
@@ -26,7 +26,7 @@ import Testing
     /// a lost page that only the last read discovers.
     @Test(arguments: [8_005_114, 8_005_186, 8_005_764] as [UInt64])
     func `a rare but correct history breaks no rule`(seed: UInt64) throws {
-        #expect(try Self.result(seed).findings == [])
+        #expect(try RunSpec(isLong: true).run(seed).findings == [])
     }
 
     @Test(arguments: [1003, 1 << 40] as [UInt64])

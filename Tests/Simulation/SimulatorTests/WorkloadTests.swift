@@ -12,7 +12,17 @@ import Testing
         #expect(try RunSpec(.linearizable).run(seed).findings == [])
     }
 
+    /// Ordered mode gives up a lock when its holder stalls.
+    @Test func `without the excuse for races, a stall gives one INCR reply twice`() throws {
+        var strict = RunSpec(.stalls)
+        strict.excusesRaces = false
+        let found = try (UInt64(1)...18).first {
+            try strict.run($0).findings.first?.checker == "INCR replies distinct"
+        }
+        #expect(try RunSpec(.stalls).run(try #require(found)).findings == [])
+    }
+
     @Test func `a replica that is cut off removes no field that was renewed elsewhere`() throws {
-        #expect(try RunSpec().run(1_100_034).findings == [])
+        #expect(try RunSpec(isLong: true).run(1_100_034).findings == [])
     }
 }

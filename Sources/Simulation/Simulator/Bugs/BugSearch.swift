@@ -31,6 +31,16 @@ public struct BugSearch: Sendable {
         return spec
     }
 
+    /// The same search in runs that know nothing of the bug. It measures how well a soak finds
+    /// bugs.
+    public func unguided(_ spec: RunSpec, seedsMax: Int) -> BugSearch {
+        var search = self
+        (search.row.spec, search.row.kinds, search.row.seedsMax) = (
+            spec, RunKind.allCases, seedsMax
+        )
+        return search
+    }
+
     /// Returns nil if none of `seedsMax` seeds finds the bug.
     ///
     /// - Parameters:

@@ -25,7 +25,7 @@ extension InjectedBug {
         ) {
             (self.summary, self.rules, seedsMax, self.kinds) = (summary, rules, seeds, kinds)
             (spec.needs, spec.faults, spec.features) = (needs, faults, features)
-            spec.isBugSearch = true
+            (spec.isBugSearch, spec.isLong) = (true, true)
         }
     }
 

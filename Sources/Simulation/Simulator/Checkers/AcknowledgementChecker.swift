@@ -24,9 +24,11 @@ final class AcknowledgementChecker: Checker {
         if case .purged(_, let key, let tombstone) = observation { purged[key] = tombstone.context }
         guard case .answered(let number, _) = observation,
             let operation = scene.history.operation(number), operation.isAcknowledged,
-            let value = operation.value, !operation.isUndone
+            operation.isWrite, !operation.isUndone
         else { return }
-        let dots = scene.cluster.ledger.dots(of: value, operation.key)
+        guard let dots = dots(of: operation, scene.cluster.ledger) else {
+            return scene.excuse(self, .ambiguousWrite)
+        }
         guard !dots.isEmpty else {
             return scene.fail(self, "\(operation.text) was acknowledged and never made")
         }
@@ -34,7 +36,11 @@ final class AcknowledgementChecker: Checker {
         guard !dots.contains(where: { scene.isCut($0, of: operation.key) }) else {
             return scene.excuse(self, .dotPruned)
         }
-        guard scene.damage.nodeCount(operation.key, sinceNs: operation.startedNs) == 0 else {
+        guard
+            scene.damage.nodeCount(
+                operation.key, sinceNs: operation.startedNs,
+                durableOnly: scene.cluster.options.acknowledgesDurable) == 0
+        else {
             return scene.excuse(self, .copyLost)
         }
         guard scene.flushes.fate(of: operation) == .kept else {
@@ -42,7 +48,7 @@ final class AcknowledgementChecker: Checker {
         }
         // A reply can be so late that all replicas have superseded the write and purged the key.
         if let context = purged[operation.key], dots.contains(where: { context.contains($0) }) {
-            return
+            return scene.excuse(self, .removedWithoutWrite)
         }
         cases += 1
         // What was begun by one topology may be answered when others are in force.
@@ -67,6 +73,16 @@ final class AcknowledgementChecker: Checker {
             }
         }
         if let lack { scene.fail(self, "\(operation.text) \(lack)") }
+    }
+
+    /// One of these is the write's own. Without a unique value, it is known by when it was made.
+    private func dots(of write: History.Operation, _ ledger: DotLedger) -> [Dot]? {
+        if let value = write.value { return ledger.dots(of: value, write.key) }
+        guard write.hasCertainlyWritten else { return nil }
+        let dots = (ledger.made[write.key] ?? []).reversed().prefix {
+            ledger.fact(write.key, $0)?.origin.timeNs ?? 0 >= write.startedNs
+        }
+        return Set(dots.map(\.actor.node)).count == 1 ? Array(dots) : nil
     }
 
     /// What the write lacks among those who keep its key by the topology, in words.
@@ -170,6 +186,18 @@ extension History.Operation {
     var isUndone: Bool {
         guard case .acknowledged(.null) = outcome else { return false }
         return name != "GETSET" && !words.dropFirst(3).contains(Array("GET".utf8))
+    }
+
+    fileprivate var hasCertainlyWritten: Bool {
+        switch name {
+        case "INCR", "INCRBY", "DECR", "DECRBY", "HINCRBY", "ZINCRBY", "HSET", "LPUSH", "RPUSH",
+            "SETEX", "PSETEX":
+            true
+        case "DEL", "UNLINK", "PEXPIRE", "PERSIST", "SETNX", "SADD", "ZADD", "HDEL", "SREM", "ZREM",
+            "LREM", "LPOP":
+            hasChanged
+        default: false
+        }
     }
 
     /// For people.

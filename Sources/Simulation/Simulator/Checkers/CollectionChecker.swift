@@ -11,8 +11,8 @@ internal import MartletRecords
 /// - An element that was added once stays away after an acknowledged removal that has seen it.
 /// - Increments add up, and a push goes beyond every element that it has seen.
 ///
-/// A write is not judged if a flush may have covered it, or if a disk has lost a state of its key
-/// since it began.
+/// A write is not judged if a flush may have covered it, or if as many disks have lost its key
+/// as had to acknowledge it.
 final class CollectionChecker: Checker {
     let rule: Rule
     private(set) var cases = 0
@@ -27,6 +27,7 @@ final class CollectionChecker: Checker {
         var deletions: [History.Operation] = []
         /// Pops without a reply: each may have taken any one element.
         var unknownPops = 0
+        var expiries: [History.Operation] = []
         var reads: [History.Operation] = []
     }
 
@@ -45,12 +46,7 @@ final class CollectionChecker: Checker {
 
     func observe(_ observation: Observation, in scene: Scene) {
         guard case .healed = observation else { return }
-        for key in scene.history.keys {
-            guard let kind = CollectionKey(key), kind.type == type, kind.use != .mixed else {
-                continue
-            }
-            check(key, scene)
-        }
+        for key in scene.history.keys where CollectionKey(key)?.type == type { check(key, scene) }
     }
 
     private func check(_ key: ObjectKey, _ scene: Scene) {
@@ -102,7 +98,20 @@ final class CollectionChecker: Checker {
             let mayBeRemoved = ((commands.removals[element] ?? []) + commands.deletions).contains {
                 !$0.isAcknowledged || $0.endedNs ?? .max >= add.startedNs
             }
-            guard !mayBeRemoved else { continue }
+            if scene.excuses(self, .possiblyRemoved, if: mayBeRemoved) { continue }
+            let isMixed = CollectionKey(add.key)?.use == .mixed
+            let conflicts =
+                isMixed
+                ? commands.expiries
+                    + commands.adds.map(\.operation).filter {
+                        $0.name.suffix(4) != add.name.suffix(4)
+                    } : []
+            let meetsConflict = conflicts.contains { other in
+                !commands.deletions.contains {
+                    $0.hasChanged && hasSeen($0, other, scene) && hasSeen(add, $0, scene)
+                }
+            }
+            if scene.excuses(self, .typeOrTTLConflict, if: meetsConflict) { continue }
             cases += 1
             scene.shares.noteJudged(add.number, by: name)
             if !isPresent(element) { lost.append(add) }
@@ -145,12 +154,9 @@ final class CollectionChecker: Checker {
         var increments = CounterLedger()
         for operation in scene.history.operations(on: key) {
             guard let place = ["HINCRBY": 3, "ZINCRBY": 2][operation.name] else { continue }
-            increments.note(operation, amountAt: place, scene)
+            increments.note(operation, amountAt: place, for: self, scene)
         }
         guard !increments.isEmpty else { return }
-        guard !scene.hasLostAcknowledgedCopy(of: key) else {
-            return scene.excuse(self, .copyLost)
-        }
         cases += 1
         if !increments.isExact { scene.excuse(self, .tooManyWrites) }
         let counter = Array(CollectionClients.counter.utf8)
@@ -171,11 +177,7 @@ final class CollectionChecker: Checker {
             scene.excuse(self, .flushed)
             return false
         }
-        guard scene.damage.nodeCount(write.key, sinceNs: write.startedNs) == 0 else {
-            scene.excuse(self, .copyLost)
-            return false
-        }
-        return true
+        return !scene.excuses(self, .copiesLost, if: scene.hasLostQuorum(of: write))
     }
 
     /// Whether `later` has read one of the primaries that had acknowledged `earlier`.
@@ -183,11 +185,14 @@ final class CollectionChecker: Checker {
         -> Bool
     {
         guard earlier.isAcknowledged, earlier.endedNs ?? .max < later.startedNs,
-            scene.sharesQuorums(earlier), scene.sharesQuorums(later)
+            scene.sharesQuorums(earlier), scene.sharesQuorums(later),
+            scene.damage.nodeCount(
+                earlier.key, sinceNs: earlier.startedNs,
+                durableOnly: scene.cluster.options.acknowledgesDurable) == 0
         else {
             return false
         }
-        let counts = scene.cluster.epochs.replicaCounts(of: later.key, since: nil)
+        let counts = scene.cluster.epochs.replicaCounts(of: later.key, since: earlier)
         let n = counts.lowerBound
         return counts.count == 1
             && earlier.consistency.bounded(by: n).pw + later.consistency.bounded(by: n).pr > n
@@ -211,6 +216,10 @@ final class CollectionChecker: Checker {
                 for element in operation.elementsShown {
                     commands.removals[element, default: []].append(operation)
                     commands.reads.append(operation)
+                }
+            case "PEXPIRE":
+                if operation.hasChanged || !operation.isAcknowledged {
+                    commands.expiries.append(operation)
                 }
             case "DEL": commands.deletions.append(operation)
             case "HKEYS", "SMEMBERS", "ZRANGE", "LRANGE":
@@ -239,7 +248,7 @@ final class CollectionChecker: Checker {
 
 extension History.Operation {
     /// Whether its reply says that it has added or removed something.
-    fileprivate var hasChanged: Bool {
+    var hasChanged: Bool {
         switch outcome {
         case .acknowledged(.integer(let count)): count > 0
         case .acknowledged(.bulk): true

@@ -18,11 +18,7 @@ final class CounterChecker: Checker {
     private func check(_ key: ObjectKey, _ scene: Scene) {
         var increments = CounterLedger()
         for operation in scene.history.operations(on: key) where operation.name == "INCRBY" {
-            increments.note(operation, amountAt: 2, scene)
-        }
-        // An increment that damage took away was not lost by anybody's mistake.
-        guard !scene.hasLostAcknowledgedCopy(of: key) else {
-            return scene.excuse(self, .copyLost)
+            increments.note(operation, amountAt: 2, for: self, scene)
         }
         cases += 1
         if !increments.isExact { scene.excuse(self, .tooManyWrites) }

@@ -11,11 +11,18 @@ struct CounterLedger: CustomStringConvertible {
     var description: String { "\(sure) are sure, \(unknown) unknown" }
 
     /// - Parameter index: of the amount among the command's arguments.
-    mutating func note(_ operation: History.Operation, amountAt index: Int, _ scene: Scene) {
+    mutating func note(
+        _ operation: History.Operation, amountAt index: Int, for checker: any Checker,
+        _ scene: Scene
+    ) {
         guard !operation.isRefused else { return }
         let amount = Int(String(decoding: operation.words[index], as: UTF8.self)) ?? 0
         switch scene.flushes.fate(of: operation) {
-        case .kept where operation.isAcknowledged: sure += amount
+        case .kept where operation.isAcknowledged:
+            guard !scene.excuses(checker, .copiesLost, if: scene.hasLostQuorum(of: operation))
+            else { return unknown.append(amount) }
+            sure += amount
+            scene.shares.noteJudged(operation.number, by: checker.name)
         case .flushed where operation.isAcknowledged: break
         default: unknown.append(amount)
         }

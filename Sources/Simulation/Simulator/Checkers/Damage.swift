@@ -101,6 +101,13 @@ struct Damage {
         return [first?.timeNs, erasedNs[key]].compactMap(\.self).min()
     }
 
+    /// From when on a majority quorum can miss an acknowledged write of the key. A replica that
+    /// knows of its loss does not answer, so `tolerated` of those do no harm.
+    func firstUnmaskedNs(_ key: ObjectKey, durableOnly: Bool, tolerated: Int) -> UInt64? {
+        let isMasked = nodeCount(key, durableOnly: true) <= tolerated
+        return events[key]?.first { $0.cause == .powerLoss ? !durableOnly : !isMasked }?.timeNs
+    }
+
     /// How many nodes have lost a state of the key since then.
     ///
     /// - Parameter durableOnly: counts only what was lost after it had been synced.
@@ -125,6 +132,22 @@ extension Scene {
     /// Whether a disk has lost a state of the key that it may have acknowledged.
     func hasLostAcknowledgedCopy(of key: ObjectKey) -> Bool {
         damage.nodeCount(key, durableOnly: cluster.options.acknowledgesDurable) > 0
+    }
+
+    /// Whether as many disks have lost the key since the write began as had to acknowledge it.
+    func hasLostQuorum(of operation: History.Operation) -> Bool {
+        // A key may have had fewer replicas when it was written than in the end.
+        let counts = cluster.epochs.replicaCounts(of: operation.key, since: operation)
+        let required = operation.consistency.bounded(by: counts.lowerBound)
+        func lost(durableOnly: Bool) -> Int {
+            damage.nodeCount(
+                operation.key, sinceNs: operation.startedNs, durableOnly: durableOnly)
+        }
+        if cluster.options.acknowledgesDurable {
+            return lost(durableOnly: true) >= required.w
+        }
+        let isSyncedAway = required.dw == 0 || lost(durableOnly: true) >= required.dw
+        return isSyncedAway && lost(durableOnly: false) >= required.w
     }
 
     /// Whether a replica may lack the write because of its disk. An earlier power loss cannot be

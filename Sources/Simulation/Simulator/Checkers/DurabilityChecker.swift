@@ -26,7 +26,9 @@ final class DurabilityChecker: Checker {
                 let dots = scene.cluster.ledger.dots(of: value, key)
                 let isMissing = !dots.contains { object.context.contains($0) }
                 let mayBePruned = scene.mayBePruned(key, sinceNs: operation.startedNs)
-                if scene.excuses(self, .copiesLost, if: isExcused(operation, scene)) { continue }
+                if scene.excuses(self, .copiesLost, if: scene.hasLostQuorum(of: operation)) {
+                    continue
+                }
                 if scene.excuses(self, .dotPruned, if: isMissing && mayBePruned) { continue }
                 scene.shares.noteJudged(operation.number, by: name)
                 cases += 1
@@ -37,18 +39,4 @@ final class DurabilityChecker: Checker {
         }
     }
 
-    private func isExcused(_ operation: History.Operation, _ scene: Scene) -> Bool {
-        // A key may have had fewer replicas when it was written than in the end.
-        let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: operation)
-        let required = operation.consistency.bounded(by: counts.lowerBound)
-        func lost(durableOnly: Bool) -> Int {
-            scene.damage.nodeCount(
-                operation.key, sinceNs: operation.startedNs, durableOnly: durableOnly)
-        }
-        if scene.cluster.options.acknowledgesDurable {
-            return lost(durableOnly: true) >= required.w
-        }
-        let isSyncedAway = required.dw == 0 || lost(durableOnly: true) >= required.dw
-        return isSyncedAway && lost(durableOnly: false) >= required.w
-    }
 }

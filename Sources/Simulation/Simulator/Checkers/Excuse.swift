@@ -51,6 +51,8 @@ enum Excuse: String, CaseIterable {
     case futureTimestamp = "timestamp from the future"
     case nodeStalled = "node or disk stalled"
     case frameDuplicated = "frame duplicated"
+    case possiblyRemoved = "element possibly removed"
+    case typeOrTTLConflict = "concurrent type or TTL"
     case cachePinned = "cache entries pinned"
 
     private static let limits = "internals/excuses.md"
@@ -210,6 +212,10 @@ enum Excuse: String, CaseIterable {
             (Self.limits, "Time limits do not apply to a node that is paused or has a slow disk.")
         case .frameDuplicated:
             (Self.limits, "The simulated network duplicates frames, which TCP does not.")
+        case .possiblyRemoved:
+            (Self.limits, "The final state says nothing about an add that a removal may have seen.")
+        case .typeOrTTLConflict:
+            (Self.limits, "The collection checker models neither expiry nor conflicts of types.")
         case .cachePinned:
             (Self.limits, "Entries that are in use or not yet written cannot be evicted.")
         }

@@ -1,5 +1,6 @@
 internal import MartletCausality
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletObjects
 
 /// Hints bring every write to every replica, without anybody reading: once they are delivered, all
@@ -8,18 +9,26 @@ internal import MartletObjects
 final class HandoffChecker: Checker {
     let rule = Rule.hintsDelivered
     private(set) var cases = 0
+    /// After its timeout, for the hints of a write to reach the disk.
+    private static let storingNs: UInt64 = 1_000_000_000
+    /// The writes that some replica lacked when their coordinator exited, too soon to have hints.
+    private var orphans: Set<UInt64> = []
 
     func observe(_ observation: Observation, in scene: Scene) {
+        if case .ended(let node) = observation { noteExit(of: node, scene) }
         guard case .drained = observation else { return }
         for key in scene.history.keys {
             let contexts = scene.replicas(of: key).map { index in
                 scene.cluster.known(key, by: index)?.context ?? CausalContext()
             }
             for write in scene.history.operations(on: key)
-            where write.isAcknowledged && !write.isUndone
+            where write.isAcknowledged && write.isWrite && !write.isUndone
                 && scene.flushes.fate(of: write) != .flushed
             {
-                guard let value = write.value else { continue }
+                guard let value = write.value else {
+                    scene.excuse(self, .ambiguousWrite)
+                    continue
+                }
                 if let excuse = excuse(for: write, scene) {
                     scene.excuse(self, excuse)
                     continue
@@ -36,13 +45,36 @@ final class HandoffChecker: Checker {
         }
     }
 
+    private func noteExit(of node: Int, _ scene: Scene) {
+        let cluster = scene.cluster
+        for write in scene.history.operations {
+            guard let value = write.value else { continue }
+            let dots = cluster.ledger.dots(of: value, write.key)
+            guard dots.contains(where: { $0.actor.node == cluster[node].number }) else { continue }
+            var dueNs =
+                (write.endedNs ?? cluster.timeNs) + UInt64(write.consistency.timeoutMs) * 1_000_000
+                + Self.storingNs
+            for period in cluster.outages.periods
+            where period.part == .slow(node) && period.startNs <= dueNs {
+                dueNs = max(dueNs, period.endNs)
+            }
+            guard cluster.timeNs <= dueNs else { continue }
+            let isEverywhere = scene.replicas(of: write.key).allSatisfy { replica in
+                dots.contains { cluster[replica].disk.isWritten($0, of: write.key, orFor: []) }
+            }
+            if !isEverywhere || cluster.epochs.hasMoved(since: write) {
+                orphans.insert(write.number)
+            }
+        }
+    }
+
     private func replicasAdded(since write: History.Operation, _ scene: Scene) -> Int {
         let counts = scene.cluster.epochs.replicaCounts(of: write.key, since: write)
         return min(counts.upperBound, scene.replicas(of: write.key).count) - counts.lowerBound
     }
 
     private func excuse(for write: History.Operation, _ scene: Scene) -> Excuse? {
-        if write.startedNs <= scene.endsNs.last ?? 0 { return .hintNotStored }
+        if orphans.contains(write.number) { return .hintNotStored }
         if scene.flushes.fate(of: write) == .open { return .flushed }
         if scene.mayHaveLostCopy(of: write) { return .copyLost }
         return scene.mayBePruned(write.key, sinceNs: write.startedNs) ? .dotPruned : nil

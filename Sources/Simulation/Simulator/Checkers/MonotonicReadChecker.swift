@@ -1,5 +1,6 @@
 internal import MartletCausality
 internal import MartletEngine
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletRESP
 internal import MartletRecords
@@ -16,6 +17,8 @@ final class MonotonicReadChecker: Checker {
         var contexts: [CausalContext]
         /// Counts damages: what was known to be held may not be any more.
         var generation = 0
+        /// The topology in which the counts hold.
+        var epoch: UInt64
     }
 
     private struct Expectation {
@@ -35,7 +38,8 @@ final class MonotonicReadChecker: Checker {
         case .answered(let number, let reply):
             guard let operation = scene.history.operation(number) else { return }
             defer { expected[number] = nil }
-            guard operation.isAcknowledged, RegionKey(operation.key) == nil else { return }
+            guard operation.isAcknowledged, operation.name == "DGET" || operation.value != nil
+            else { return }
             guard scene.sharesQuorums(operation) else { return scene.excuse(self, .otherRegion) }
             guard scene.flushes.fate(of: operation) == .kept else {
                 return scene.excuse(self, .flushed)
@@ -43,7 +47,7 @@ final class MonotonicReadChecker: Checker {
             guard !isDamaged(operation, scene) else {
                 return scene.excuse(self, .copyLost)
             }
-            let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: nil)
+            let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: operation)
             guard counts.count == 1 else {
                 return scene.excuse(self, .replicationFactorChanged)
             }
@@ -54,9 +58,10 @@ final class MonotonicReadChecker: Checker {
             }
         case .damaged(_, let key, let cause):
             if cause == .powerLoss, scene.cluster.options.acknowledgesDurable { return }
+            follow(key, scene)
             // A copy that cannot be read is healed by a majority: it has again what one had.
             if cause == .corruption {
-                let majority = scene.quorumSize(of: key) / 2 + 1
+                let majority = primaryCount(of: key, scene) / 2 + 1
                 for count in floors[key]?.contexts.indices ?? 0..<0 where count < majority {
                     floors[key]?.contexts[count] = CausalContext()
                 }
@@ -84,10 +89,30 @@ final class MonotonicReadChecker: Checker {
             durableOnly: scene.cluster.options.acknowledgesDurable) > 0
     }
 
+    /// A replica that the key has lost since may have been one that held a write. One that it has
+    /// gained need not hold it.
+    private func follow(_ key: ObjectKey, _ scene: Scene) {
+        guard var floor = floors[key], floor.epoch < scene.cluster.epochs.newestEpoch else {
+            return
+        }
+        let counts = scene.cluster.epochs.topologies(fromEpoch: floor.epoch).map {
+            $0.quorumSize(of: key, at: 1)
+        }
+        let lost = zip(counts, counts.dropFirst()).reduce(0) { $0 + max(0, $1.0 - $1.1) }
+        floor.contexts = Array(floor.contexts.dropFirst(lost))
+        floor.epoch = scene.cluster.epochs.newestEpoch
+        floors[key] = floor
+    }
+
+    private func primaryCount(of key: ObjectKey, _ scene: Scene) -> Int {
+        scene.cluster.epochs.newest?.quorumSize(of: key, at: 1) ?? 1
+    }
+
     private func begin(_ read: History.Operation, _ scene: Scene) {
-        let primaries = scene.quorumSize(of: read.key)
+        let primaries = primaryCount(of: read.key, scene)
         let asked = read.consistency.bounded(by: primaries).pr
         guard asked > 0 else { return scene.excuse(self, .weakQuorum) }
+        follow(read.key, scene)
         guard let floor = floors[read.key] else { return }
         var context = CausalContext()
         for held in (primaries - asked + 1)...primaries where held < floor.contexts.count {
@@ -116,7 +141,7 @@ final class MonotonicReadChecker: Checker {
                 scene.fail(self, "\(read.text) saw \(seen), though \(due) was there before")
             }
         }
-        let primaries = scene.quorumSize(of: read.key)
+        let primaries = primaryCount(of: read.key, scene)
         let asked = read.consistency.bounded(by: primaries)
         // In other reads the repair comes after the answer.
         guard asked.r > primaries / 2 else { return scene.excuse(self, .minorityRead) }
@@ -124,7 +149,7 @@ final class MonotonicReadChecker: Checker {
         if read.overlaps(scene.cluster.epochs.unverifiedWritePeriods(operations)) {
             return scene.excuse(self, .failedWriteDuringMove)
         }
-        raise(read.key, context, heldBy: asked.pr, primaries)
+        raise(read.key, context, heldBy: asked.pr, scene)
     }
 
     private func noteWrite(_ write: History.Operation, _ scene: Scene) {
@@ -136,17 +161,18 @@ final class MonotonicReadChecker: Checker {
         }
         var context = CausalContext()
         context.insert(dot)
-        let primaries = scene.quorumSize(of: write.key)
+        let primaries = primaryCount(of: write.key, scene)
         let held = write.consistency.bounded(by: primaries).pw
-        raise(write.key, context, heldBy: held, primaries)
+        raise(write.key, context, heldBy: held, scene)
     }
 
     private func raise(
-        _ key: ObjectKey, _ context: CausalContext, heldBy count: Int, _ primaries: Int
+        _ key: ObjectKey, _ context: CausalContext, heldBy count: Int, _ scene: Scene
     ) {
         guard count > 0 else { return }
-        var floor = floors[key] ?? Floor(contexts: [])
-        while floor.contexts.count <= primaries { floor.contexts.append(CausalContext()) }
+        follow(key, scene)
+        var floor = floors[key] ?? Floor(contexts: [], epoch: scene.cluster.epochs.newestEpoch)
+        while floor.contexts.count <= count { floor.contexts.append(CausalContext()) }
         floor.contexts[count].merge(context)
         floors[key] = floor
     }

@@ -85,6 +85,7 @@ final class OrderChecker: Checker {
             let text = "\(operation.text) was answered \(Self.text(reply))"
             return scene.fail(self, "\(text), not \(Self.text(expected))")
         }
+        scene.shares.noteOrdered(operation.number)
         state.current = next
         states[operation.key] = state
     }

@@ -54,6 +54,7 @@ final class PlainChecker: Checker {
             switch measure {
             case .ordered, .current, .explained:
                 cases += 1
+                if measure == .ordered { scene.shares.noteOrdered(number) }
                 scene.shares.noteJudged(number, by: "\(name), \(measure.name)")
             case .excused(.contexts): break
             case .excused(.unknownCommand), .excused(.mixture): scene.excuse(self, .notModeled)

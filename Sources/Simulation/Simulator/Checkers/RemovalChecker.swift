@@ -56,7 +56,7 @@ final class RemovalChecker: Checker {
         let departed = Set(scene.cluster.nodes.filter(\.isRetired).map(\.number))
         before.retire(before.idleActors(of: departed))
         // An unverified replica withdraws values that were purged elsewhere, with their dots.
-        if scene.isUnverified(key, on: node) {
+        if scene.cluster[node].wasFoundRolledBack, scene.isUnverified(key, on: node) {
             _ = before.forgetEntries(untilMs: .max, notIn: object.context)
         }
         let name = scene.cluster[node].name

@@ -53,6 +53,7 @@ enum Rule: String, CaseIterable, Sendable {
     case locksInTime = "locks in time"
     case waitersServed = "waiters served"
     case jobsDeliveredOnce = "jobs delivered once"
+    case incrementsDistinct = "INCR replies distinct"
     case transactionsAtomic = "transactions atomic"
     case backupsWhole = "backups whole"
     case refusalsHold = "refusals hold"

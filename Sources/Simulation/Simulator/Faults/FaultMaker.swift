@@ -327,10 +327,23 @@ final class FaultMaker: Workload {
         guard cluster[node].isRunning, !cluster[node].isPaused, cluster[node].stall == nil else {
             return false
         }
+        if plan.spec.needs.contains(.stalls) { return stallCoordinator(node) }
         let ms = Self.stallMsMax >> Int.random(in: 0...11, using: &random)
         cluster[node].stall = Machine.Stall(
             steps: Int.random(in: 0...60, using: &random),
             ns: random.durationNs(upToMs: ms) + 1_000_000, isOfProcess: isOfProcess)
+        return true
+    }
+
+    /// One node at a time stalls during a request, for longer than others wait for its lock.
+    private func stallCoordinator(_ node: Int) -> Bool {
+        guard !cluster.nodes.contains(where: { $0.isPaused || $0.stall != nil }),
+            cluster[node].process?.shards.contains(where: \.plane.isCoordinating) == true
+        else { return false }
+        let timeoutNs = UInt64(plan.options.consistency.timeoutMs) * 1_000_000
+        cluster[node].stall = Machine.Stall(
+            steps: Int.random(in: 0...30, using: &random),
+            ns: UInt64.random(in: timeoutNs / 2...timeoutNs, using: &random), isOfProcess: true)
         return true
     }
 

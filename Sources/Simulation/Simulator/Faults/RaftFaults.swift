@@ -4,8 +4,8 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 
-/// Faults that are aimed at Raft: a node that has just voted, led or acknowledged is likely to crash
-/// at that moment. In runs of Raft alone, members also join and leave.
+/// Faults that are aimed at Raft: a node that has just voted, led or acknowledged is likely to
+/// crash at that moment. In runs of Raft alone, members also join and leave.
 final class RaftFaults: Workload {
     /// How long the healed cluster may take for one change. Earlier requests come first, and each
     /// waits 2 s for a joining node that has missed its admission.

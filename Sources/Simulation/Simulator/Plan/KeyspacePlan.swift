@@ -20,7 +20,7 @@ struct KeyspacePlan {
     /// Of each key.
     private let replicas: Int
     /// The n that keyspaces may have; nil where all have the cluster's.
-    private(set) var replicaRange: ClosedRange<Int>?
+    var replicaRange: ClosedRange<Int>?
     /// Whether each n comes with an r and a w that are just enough for reads to meet writes.
     private var isTight = false
     private var random: SeededRandom
@@ -44,6 +44,8 @@ struct KeyspacePlan {
         self.isTight = isTight
         changeOneIn = [15, 40].randomElement(using: &random) ?? 0
     }
+
+    mutating func removeAll() { (keyspaces, changeOneIn) = ([], 0) }
 
     /// For people.
     var text: String {

@@ -54,6 +54,8 @@ enum Need: Sendable {
     case sessions, backlogs
     /// Only sessions, which race on ordered keys while at most one node is down.
     case races
+    /// Only sessions that contend for one ordered key, while nodes stall past the wait for a lock.
+    case stalls
     /// Only sessions on linearizable keys.
     case logs
     /// Only transactions on strict keys.

@@ -32,7 +32,7 @@ extension Plan {
     mutating func drawConsumer() {
         var apart = SeededRandom(seed: options.seed ^ 0x6368_616E_6765_73)
         if spec.isFullMix, options.featureLevel >= .changeStream {
-            workloads?.followsChanges = apart.oneIn(2)
+            workloads?.followsChanges = apart.oneIn(spec.isLong ? 2 : 4)
             workloads?.mayTrimChanges = true
         }
         if spec.needs.contains(.changes) { workloads?.followsChanges = true }
@@ -92,6 +92,8 @@ extension Plan {
         workloads?.hasFastJobs = needs.contains(.fastJobs)
         if needs.contains(.races) {
             drawRaces(mayCrash: !needs.contains(.oneReplica), &random)
+        } else if needs.contains(.stalls) {
+            drawStalls(&random)
         } else {
             drawFailures(&random)
         }
@@ -113,6 +115,15 @@ extension Plan {
         }
         (healthySteps, crashSteps) = (20, 700)
         (options.nodes, options.n) = random.oneIn(5) ? (1, 1) : (max(options.nodes, 3), 3)
+    }
+
+    private mutating func drawStalls(_ random: inout SeededRandom) {
+        (options.nodes, options.n, options.shards) = (random.pick([3, 3, 4]), 3, 1)
+        (options.weather.messageMs, options.consistency.timeoutMs) = (10, 1000)
+        workloads?.features = [random.pick([.counters, .counters, .counters, .queues])]
+        workloads?.modes = [.ordered]
+        (faults, faultOneIn, movesPartitions) = ([.processStall], 10, false)
+        (healthySteps, steps, stepMsMax) = (0, 600, 60)
     }
 
     private mutating func drawFailures(_ random: inout SeededRandom) {

@@ -43,7 +43,7 @@ extension Plan {
                 learnerHeartbeatNs: 200_000_000, electionNsMin: 300_000_000,
                 electionNsMax: 600_000_000, chunkNs: 200_000_000)
         }
-        shorten()
+        limitCost()
         lulls = (0..<[0, 1, 1, 1, 2][Int.random(in: 0..<5, using: &random)]).map { _ in
             Int.random(in: steps / 10...steps * 2 / 3, using: &random)
         }
@@ -51,7 +51,7 @@ extension Plan {
     }
 
     /// Many small runs find more than a few large ones, and lulls add steps of their own.
-    private mutating func shorten() {
+    private mutating func limitCost() {
         steps = min(steps, pipelines == nil ? 250 : 150)
         if options.nodes > 5 { options.shards = min(options.shards, options.nodes > 7 ? 1 : 2) }
         if let commandsMax = pipelines?.commandsMax { pipelines?.commandsMax = commandsMax / 2 }

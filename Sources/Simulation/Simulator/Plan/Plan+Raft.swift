@@ -22,7 +22,7 @@ extension Plan {
     init(raftOf seed: UInt64, _ spec: RunSpec, random: inout SeededRandom) {
         (self.spec, isRaftOnly) = (spec, true)
         options.seed = seed
-        options.nodes = random.pick([3, 3, 3, 3, 4, 4, 4, 5, 5, 7, 9])
+        options.nodes = random.pick([3, 3, 3, 3, 4, 4, 4, 5, 5] + (spec.isLong ? [7, 9] : []))
         options.zones = random.pick([0, 0, 2, 3])
         options.voters = min(random.pick([1, 1, 2, 3, 5, 7]), options.nodes)
         options.startsFormed = random.oneIn(3)

@@ -27,6 +27,8 @@ struct Plan {
     /// The steps that a lull precedes: a few seconds without new faults. Topology changes and
     /// purges need that long, and later faults then meet them half done, or their results.
     var lulls: [Int] = []
+    /// Steps without a new fault. Only `Shrinker` sets these.
+    var quietSteps: [Range<Int>] = []
     var faults: [Fault]
     /// One step in so many brings a fault.
     var faultOneIn: Int
@@ -67,7 +69,7 @@ struct Plan {
 
     init(seed: UInt64, _ wanted: RunSpec) {
         var random = SeededRandom(seed: seed)
-        let spec = wanted.drawingEmphasis(seed: seed)
+        let spec = wanted.resolved(seed: seed)
         if RunKind(of: seed).isAboutLog, !spec.hasEmphasis, !spec.forcesRegions,
             !spec.needs.contains(.regions)
         {
@@ -87,6 +89,7 @@ struct Plan {
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }
+        if !spec.isLong { shorten(&random) }
         if spec.needs.contains(.backlogs) { keepToBacklog(spec.faults) }
         if workloads?.features.contains(.backlogs) == true {
             (options.bounds.inlineCells, options.bounds.stepBytes) = (4, 64)
@@ -102,7 +105,9 @@ struct Plan {
         self.spec = spec
         options.seed = seed
         options.hasDetectors = true
-        options.nodes = random.pick([1, 2, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7, 8, 9])
+        options.nodes = random.pick(
+            spec.isLong
+                ? [1, 2, 3, 3, 3, 3, 4, 4, 5, 5, 6, 7, 8, 9] : [1, 2, 3, 3, 3, 3, 3, 3, 4, 4, 4, 5])
         options.n = random.pick([1, 2, 3, 3, 3, 3, 3, 4, 5])
         options.zones = random.pick([0, 0, 2, 3])
         options.partitions = random.pick([64, 64, 64, 128])

@@ -4,9 +4,13 @@ internal import MartletInjection
 public struct RunSpec: Sendable {
     /// Limits runs to one area. The raw value is the flag of `martlet-sim`.
     public enum Emphasis: String, CaseIterable, Sendable {
-        case races, linearizable, atomicity, queries, regions
+        case races, stalls, linearizable, atomicity, queries, regions
     }
 
+    /// Whether every run is a long one. Otherwise the seed decides.
+    public var isLong = false
+    /// Whether `ordered` commands that race during an outage are excused from the check of order.
+    public var excusesRaces = true
     var needs: [Need] = []
     /// These happen more often than others.
     var faults: [Fault] = []
@@ -17,9 +21,11 @@ public struct RunSpec: Sendable {
     var isBugSearch = false
     var bug: InjectedBug?
 
-    public init(_ emphasis: Emphasis? = nil) {
+    public init(_ emphasis: Emphasis? = nil, isLong: Bool = false) {
+        self.isLong = isLong
         switch emphasis {
         case .races: needs = [.races]
+        case .stalls: needs = [.stalls]
         case .linearizable: needs = [.logs]
         case .atomicity: needs = [.atomicity]
         case .queries: needs = [.jobs]
@@ -31,25 +37,32 @@ public struct RunSpec: Sendable {
     /// Whether the run draws from all faults, operator actions and clients.
     var isFullMix: Bool { !isBugSearch && needs.isEmpty }
 
-    var hasEmphasis: Bool { [.races, .logs, .jobs, .atomicity].contains(where: needs.contains) }
+    var hasEmphasis: Bool {
+        [.races, .stalls, .logs, .jobs, .atomicity].contains(where: needs.contains)
+    }
 
-    /// In the full mix few calls meet on one key and time limits cannot be checked, so some of its
-    /// seeds get an emphasis.
-    func drawingEmphasis(seed: UInt64) -> RunSpec {
-        guard isFullMix, RunKind(of: seed) == .data else { return self }
+    /// One seed in so many gives a long run.
+    private static let longOneIn: UInt64 = 19
+
+    /// With the length and the emphasis that the seed draws. In the full mix few calls meet on one
+    /// key and time limits cannot be checked, so some of its seeds get an emphasis.
+    func resolved(seed: UInt64) -> RunSpec {
         var spec = self
+        if seed.isMultiple(of: Self.longOneIn) { spec.isLong = true }
+        guard isFullMix, RunKind(of: seed) == .data else { return spec }
         switch seed % 7 {
         case 0: spec.needs = [.races]
         case 1: spec.needs = [.logs]
         case 2: spec.needs = [.atomicity]
         case 3 where seed % 3 == 0: spec.needs = [.jobs]
+        case 4 where !spec.isLong, 5 where !spec.isLong && seed % 2 == 0: spec.needs = [.stalls]
         default: break
         }
         return spec
     }
 
-    /// Runs a seed to its end, or to its first broken rule. Keeping the last `eventsMax` events makes
-    /// it much slower.
+    /// Runs a seed to its end, or to its first broken rule. Keeping the last `eventsMax` events
+    /// makes it much slower.
     public func run(_ seed: UInt64, eventsMax: Int = 0) throws -> SimulationResult {
         try SimulationResult(Plan(seed: seed, self), eventsMax: eventsMax)
     }

@@ -21,6 +21,7 @@ final class LocalTransactions {
         }
     }
 
+    var groups: [KeyGroup] { clients.map(\.log) }
     var isBusy: Bool { clients.contains(where: \.client.isBusy) }
 
     private static func keys(of region: Int) -> [String] {
@@ -61,6 +62,7 @@ final class LocalTransactions {
                     continue
                 }
                 cases += 1
+                call.isChecked = true
                 let count = sets.count { $0.contains(Array(call.commands[0][2].utf8)) }
                 guard count == 2 && !call.isNotDone || count == 0 && !call.isAcknowledged else {
                     return scene.fail(.transactionsAtomic, "\(call.text) is in \(count) of 2 sets")

@@ -31,8 +31,6 @@ struct RegionPlan {
 extension Plan {
     /// The fixed seeds of tests, and most recorded seeds, are below this one.
     static let firstSeedWithRegions: UInt64 = 1_000_000
-    /// Of the runs with data and without an upgrade, which is one seed in six.
-    private static let regionsOneIn = 4
 
     /// Whether operators move partitions or change scopes.
     var changesTopology: Bool { movesPartitions || regions?.changesTopology == true }
@@ -40,7 +38,7 @@ extension Plan {
     mutating func drawRegions() {
         var random = SeededRandom(seed: options.seed ^ 0x7265_6769_6F6E_7321)
         let isDrawn =
-            random.oneIn(Self.regionsOneIn) && options.seed >= Self.firstSeedWithRegions
+            random.oneIn(spec.isLong ? 4 : 16) && options.seed >= Self.firstSeedWithRegions
             && !isRaftOnly && options.builds == nil && !spec.isBugSearch
         let needs = spec.needs
         guard isDrawn || spec.forcesRegions || needs.contains(.regions) else { return }

@@ -135,6 +135,7 @@ final class RegionRun: Workload {
         exercise.faults.add(admins.made)
         exercise.requests.add("runs with regions")
         exercise.checks.add(cases)
+        exercise.count(transactions?.groups ?? [])
         if let transactions { exercise.checks.add("local transactions atomic", transactions.cases) }
     }
 }

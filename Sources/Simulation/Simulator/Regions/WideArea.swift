@@ -31,6 +31,10 @@ struct WideArea {
         separates(envelope.from, envelope.to) ? UInt64(delayMs) * 1_000_000 : 0
     }
 
+    func slows(_ envelope: Network.Envelope) -> Bool {
+        delayMs > layout.delayMs && separates(envelope.from, envelope.to)
+    }
+
     /// Counts a frame, and returns whether it is lost.
     mutating func loses(_ envelope: Network.Envelope, _ random: inout SeededRandom) -> Bool {
         guard separates(envelope.from, envelope.to) else { return false }

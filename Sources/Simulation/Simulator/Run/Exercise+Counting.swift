@@ -1,5 +1,6 @@
 internal import MartletEngine
 internal import MartletMembership
+internal import MartletPlacement
 internal import MartletRESP
 
 extension Exercise {
@@ -49,12 +50,40 @@ extension Exercise {
         judged = scene.shares.judgements
         for operation in scene.history.operations where operation.isAcknowledged {
             acknowledged += 1
+            count(operation, scene)
             if scene.shares.isJudged(operation.number) {
                 acknowledgedAndJudged += 1
             } else {
                 excuses.add("nobody: \(operation.name)")
             }
         }
+    }
+
+    /// The reads after the recovery are the checkers' own, and do not count.
+    mutating func count(_ groups: [KeyGroup]) {
+        for group in groups {
+            let calls = group.calls.filter { $0.isAcknowledged && !$0.isFinal }
+            operations.add("sessions, \(group.mode.rawValue)", calls.count)
+            fullyChecked.add("sessions, \(group.mode.rawValue)", calls.count(where: \.isChecked))
+        }
+    }
+
+    private mutating func count(_ operation: History.Operation, _ scene: Scene) {
+        guard operation.startedNs < scene.settledNs ?? .max else { return }
+        let (options, n) = (scene.cluster.options, scene.quorumSize(of: operation.key))
+        let quorums = operation.consistency.bounded(by: n)
+        let promisesOrder =
+            options.mode == .ordered && options.featureLevel >= .orderedMode
+            && 2 * min(quorums.r, quorums.w) > n
+            && !["DGET", "DPUT", "DDEL", "DEXPORT"].contains(operation.name)
+        let isChecked =
+            scene.shares.isOrdered(operation.number)
+            || !promisesOrder && scene.shares.isJudged(operation.number)
+                && scene.flushes.fate(of: operation) != .open && !scene.hasLostQuorum(of: operation)
+                && !scene.mayBePruned(operation.key, sinceNs: operation.startedNs)
+        let name = promisesOrder ? "single keys, ordered" : "single keys, causal"
+        operations.add(name)
+        fullyChecked.add(name, isChecked ? 1 : 0)
     }
 
     /// The JSON fields of counters whose properties have other names.

@@ -6,6 +6,8 @@ public struct Tally: Sendable, Equatable {
 
     public init() {}
 
+    public var total: Int { rows.reduce(0) { $0 + $1.count } }
+
     public subscript(name: String) -> Int { places[name].map { rows[$0].count } ?? 0 }
 
     public mutating func add(_ name: String, _ count: Int = 1) {
@@ -40,6 +42,9 @@ public struct Exercise: Sendable, Equatable {
     /// Acknowledged operations, and those of them that some checker has held against its rule.
     public var acknowledged = 0
     public var acknowledgedAndJudged = 0
+    /// All acknowledged operations, and those that got the full check of their mode, by client.
+    public var operations = Tally()
+    public var fullyChecked = Tally()
     /// By which rules they were judged; one may count under several.
     public var judged = Tally()
     /// How often each checker looked away, and why.
@@ -64,6 +69,8 @@ public struct Exercise: Sendable, Equatable {
         checks.add(other.checks)
         acknowledged += other.acknowledged
         acknowledgedAndJudged += other.acknowledgedAndJudged
+        operations.add(other.operations)
+        fullyChecked.add(other.fullyChecked)
         judged.add(other.judged)
         excuses.add(other.excuses)
         agreement.add(other.agreement)

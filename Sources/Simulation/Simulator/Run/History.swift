@@ -36,10 +36,8 @@ struct History {
             if case .refused = outcome { true } else { false }
         }
 
-        var isWriteOfUnknownOutcome: Bool {
-            guard case .unknown = outcome else { return false }
-            return CommandTable.find(words[0])?.flags.contains(.write) ?? false
-        }
+        var isWrite: Bool { CommandTable.find(words[0])?.flags.contains(.write) ?? false }
+        var isWriteOfUnknownOutcome: Bool { !isAcknowledged && !isRefused && isWrite }
 
         func overlaps(_ periods: [Range<UInt64>]) -> Bool {
             periods.contains { startedNs < $0.upperBound && $0.lowerBound <= endedNs ?? .max }

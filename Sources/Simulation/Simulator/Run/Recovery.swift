@@ -43,7 +43,7 @@ struct Recovery {
         // A write that was just acknowledged may still be on its way to other replicas.
         cluster.wait(ms: 100)
         guard deliversHints() else { return }
-        scene.isSettled = true
+        scene.settledNs = cluster.timeNs
         cluster.observer?(.drained)
         guard compares() else { return }
         for workload in workloads { workload.readAll() }
@@ -128,7 +128,8 @@ struct Recovery {
     private func compares() -> Bool {
         guard cluster.options.comparesTrees else { return true }
         guard compareOnce() else { return false }
-        // A replica that receives a key that it had purged adds an event, which needs another round.
+        // A replica that receives a key that it had purged adds an event, which needs another
+        // round.
         guard RepairChecker.look(scene).defects.isEmpty || compareOnce() else { return false }
         cluster.observer?(.compared)
         return true

@@ -114,13 +114,15 @@ final class Simulation {
                 cluster[1].process?.shards.allSatisfy { $0.plane.clockJudgement == .sound } ?? true
             }
         }
+        // Nothing that the setup has done excuses a result.
+        cluster.outages = Outages()
         cutRegionsOnce()
         for _ in 0..<plan.healthySteps where !scene.isBroken { healthyStep() }
         var crashes = SingleCrashes(mayCopyDirectory: cluster.options.n >= 3)
         var left = plan.crashSteps
         while left > 0 || crashes.isNodeDown, !scene.isBroken {
             crashes.step(cluster, mayCrash: left > 0, &scene.random)
-            healthyStep(hasCrashes: true)
+            healthyStep()
             left -= 1
         }
     }
@@ -129,7 +131,9 @@ final class Simulation {
         let startNs = cluster.timeNs
         for number in 0..<plan.steps where !scene.isBroken {
             if plan.lulls.contains(number) { lull() }
-            step(makesFaults: true, msMax: plan.stepMsMax)
+            step(
+                makesFaults: !plan.quietSteps.contains { $0.contains(number) },
+                msMax: plan.stepMsMax)
         }
         faultsNs = startNs..<cluster.timeNs
         happened = reports.happened(in: cluster, sinceEpoch: epoch)
@@ -151,7 +155,7 @@ final class Simulation {
 
     private func check() {
         observe(.healed)
-        scene.health.sample(cluster, scene.damage, hasFaults: plan.steps > 0)
+        scene.health.sample(cluster, scene.damage)
         checkLockTimeouts()
         for workload in workloads where !scene.isBroken { workload.check() }
         if !scene.isBroken, !plan.hasOnlySessions { recovery.checkPurge() }
@@ -173,21 +177,21 @@ final class Simulation {
         defer { sessions?.makesBackups = true }
         let hasCut = regions?.cutOnce {
             sessions?.stepHealthy()
-            scene.health.sample(cluster, scene.damage, hasFaults: false)
+            scene.health.sample(cluster, scene.damage)
         }
         if hasCut == true { recovery.reconnects() }
     }
 
-    private func healthyStep(hasCrashes: Bool = false) {
+    private func healthyStep() {
         for workload in workloads { workload.stepHealthy() }
         cluster.wait(ms: UInt64.random(in: 0...UInt64(plan.stepMsMax), using: &scene.random))
-        scene.health.sample(cluster, scene.damage, hasFaults: false, hasCrashes: hasCrashes)
+        scene.health.sample(cluster, scene.damage)
         checkLockTimeouts()
     }
 
     private func step(makesFaults: Bool, msMax: Int) {
         for workload in workloads { workload.step(makesFaults: makesFaults) }
-        scene.health.sample(cluster, scene.damage, hasFaults: true)
+        scene.health.sample(cluster, scene.damage)
         cluster.wait(ms: UInt64.random(in: 0...UInt64(msMax), using: &scene.random))
     }
 
@@ -213,26 +217,13 @@ final class Simulation {
     // MARK: Results
 
     private func observe(_ observation: Observation) {
+        scene.record(observation)
         switch observation {
-        case .submitted(let number): scene.history.note(number, cluster.clients[number])
-        case .answered(let number, let reply):
-            scene.history.settle(number, reply, atNs: cluster.timeNs)
-        case .damaged(let node, let key, let cause):
-            scene.noteDamage(of: key, on: node, cause)
         case .hintsEvicted(let node, let positions):
-            for key in scene.history.keys + (sessions?.groups.flatMap(\.objectKeys) ?? [])
+            for key in scene.history.keys + groups.flatMap(\.objectKeys)
             where positions.contains(key.position) {
                 observe(.damaged(node: node, key, .eviction))
             }
-        case .usedFallback(let key, let hasCoordinated):
-            scene.fallbacks.note(key, atNs: cluster.timeNs)
-            if hasCoordinated { scene.standIns.note(key, atNs: cluster.timeNs) }
-        case .flushed(let node, _, let stamp, let hasServed):
-            scene.flushes.note(stamp, by: node, hasServed: hasServed, atNs: cluster.timeNs)
-        case .ended(let node):
-            scene.endsNs.append(cluster.timeNs)
-            scene.flushes.noteEnd(of: node, atNs: cluster.timeNs)
-        case .resumed: scene.lastResumeNs = cluster.timeNs
         case .trapped(let node, let trap, let target):
             raftFaults?.spring(trap, at: node, target)
         default: break
@@ -245,6 +236,8 @@ final class Simulation {
             faults.noteAnswer(number, reply)
         }
     }
+
+    var groups: [KeyGroup] { sessions?.groups ?? [] }
 
     private var reports: Exercise {
         var exercise = Exercise()
@@ -261,8 +254,8 @@ final class Simulation {
             exercise.checks.add(checker.name, checker.cases)
         }
         exercise.pairs = Pairs(happened: happened)
-        let groups = sessions?.groups.filter { $0.calls.contains { faultsNs.contains($0.startNs) } }
-        exercise.coverage = Coverage(groups ?? [], happened: happened)
+        let groups = groups.filter { $0.calls.contains { faultsNs.contains($0.startNs) } }
+        exercise.coverage = Coverage(groups, happened: happened)
         exercise.count(scene)
         return exercise
     }

@@ -10,7 +10,11 @@ public struct SimulationResult: Sendable {
     public var plan: String
     /// Broken rules; empty for a clean run.
     public var findings: [Finding]
+    /// Of the first finding.
+    public var history: KeyHistory?
     public var exercise: Exercise
+    /// What clients have sent before the final reads.
+    public var operationCount: Int
     /// How long the run took on the cluster's clock.
     public var virtualMs: UInt64
     /// The last things that happened, the oldest first; empty unless the run was traced.
@@ -31,6 +35,10 @@ public struct SimulationResult: Sendable {
         (seed, self.plan, exercise) = (plan.options.seed, plan.text, simulation.exercise)
         fingerprint = cluster.fingerprint
         findings = scene.findings
+        history = findings.first.map { KeyHistory(of: $0, scene, groups: simulation.groups) }
+        operationCount =
+            cluster.clients.requests.count { $0.atNs < scene.settledNs ?? .max }
+            + simulation.groups.flatMap(\.calls).count { !$0.isFinal }
         virtualMs = cluster.timeNs / 1_000_000
         events = cluster.trace.takeEvents().map {
             TracedEvent(timeUs: $0.timeNs / 1000, who: $0.who, what: $0.what)

@@ -11,7 +11,7 @@ struct CollectionKey {
         case lasting = 0x6C
         /// It is also deleted now and then, so it is often empty, and gets purged.
         case deleted = 0x64
-        /// It also changes its type and expires. Only the rules for all keys apply to it.
+        /// It also changes its type and expires.
         case mixed = 0x6D
     }
 

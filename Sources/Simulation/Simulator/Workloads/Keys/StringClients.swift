@@ -5,7 +5,8 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
-/// Clients of strings, counters and siblings, with varying quorums. Each awaits one reply at a time.
+/// Clients of strings, counters and siblings, with varying quorums. Each awaits one reply at a
+/// time.
 final class StringClients: Workload {
     /// What a key is used for; the first letter of its name.
     enum Kind: UInt8, CaseIterable {

@@ -214,8 +214,8 @@ final class Reshaping: Workload {
         where (leavers.contains(node.index) || node.index > cluster.options.nodes)
             && node.disk.facts.topology != nil && topology.member(id: node.description.id) == nil
         {
-            cluster.crash(node.index, losesPower: false)
             node.isRetired = true
+            cluster.crash(node.index, losesPower: false)
         }
     }
 

@@ -52,6 +52,7 @@ final class Backlog: Routine {
 extension GroupChecker {
     /// No job is delivered twice, and none is lost except to a pop that a fault has interrupted.
     mutating func checkBacklog(_ group: KeyGroup) {
+        for call in group.calls { call.isChecked = mayMiss(call, call, in: group) == nil }
         // Looked up and never iterated.
         var deliveries: [String: Call] = [:]
         for pop in group.calls where pop.commands[0][0] == "LPOP" && pop.isAcknowledged {
@@ -85,7 +86,8 @@ extension GroupChecker {
         excuse(.jobsDeliveredOnce, .unknownOutcome, count: min(lost, allowed))
         guard lost > allowed else { return }
         let pops = unknown.filter { !mayBeInterrupted($0) }.prefix(3).map(\.text)
-        scene.fail(.jobsDeliveredOnce, "\(lost - allowed) jobs are lost; failed pops: \(pops)")
+        scene.fail(
+            .jobsDeliveredOnce, "\(lost - allowed) jobs of \(group.keys[0]) are lost: \(pops)")
     }
 
     /// Why a call may not see an earlier one that was acknowledged.
@@ -102,7 +104,8 @@ extension GroupChecker {
             })
         let hasLackedMajority = [earlier, later].contains { call in
             let gone = scene.cluster.absences.mostGone(
-                of: holders, from: call.startNs, to: call.end?.ns ?? .max)
+                of: holders, by: scene.cluster.nodes.map(\.index),
+                during: call.startNs...(call.end?.ns ?? .max))
             return 2 * gone >= scene.health.replicasMin
         }
         return hasLackedMajority ? .majorityGone : nil
@@ -113,7 +116,7 @@ extension GroupChecker {
         let count = scene.damage.nodeCount(
             group.objectKeys[0], sinceNs: call.startNs,
             durableOnly: scene.cluster.options.acknowledgesDurable)
-        return count > 0 || scene.health.majoritiesUntilNs < .max ? .copyLost : nil
+        return count > 0 || hasLostMajority(group) ? .copyLost : nil
     }
 
     /// Beside replicas that only stop in order and catch up, a pop that cannot be replicated must

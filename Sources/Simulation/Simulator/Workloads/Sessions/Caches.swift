@@ -120,7 +120,9 @@ final class Caches: Routine {
             let call = Call(.plain, [["EXISTS", group.keys[0]]], startNs: nowNs)
             editor.make(call, in: group) { [unowned scene] in
                 // Under faults a sloppy quorum may miss the deletion, until the replicas are equal.
-                if scene.health.healthyUntilNs == .max, call.end?.reply == .integer(1) {
+                if call.end?.reply == .integer(1),
+                    scene.isCalm(during: group.createdNs...scene.cluster.timeNs)
+                {
                     scene.fail(.evictedKeysStayAway, "after its eviction, \(call.text)")
                 }
             }

@@ -29,6 +29,12 @@ final class Call {
     var lackedSpace = false
     /// Whether a subscriber has received the message that it publishes.
     var wasDelivered = false
+    /// The node that its client was connected to.
+    var node = 1
+    /// Whether it is one of the reads after the recovery.
+    var isFinal = false
+    /// Whether it got the full check of its mode, without an excuse.
+    var isChecked = false
 
     init(_ form: Form, _ commands: [[String]], token: String? = nil, startNs: UInt64) {
         (self.form, self.commands, self.token, self.startNs) = (form, commands, token, startNs)
@@ -53,6 +59,14 @@ final class Call {
     var isAcknowledged: Bool { !isNotDone && !isUnknown }
 
     func isAcknowledged(beforeNs ns: UInt64) -> Bool { isAcknowledged && end?.ns ?? .max < ns }
+
+    /// Whether it had certainly ended before the other began.
+    func precedes(_ other: Call) -> Bool { !isUnknown && ticks.end < other.ticks.start }
+
+    /// The timeout of a blocking command; 0 for others.
+    var blockingNs: UInt64 {
+        commands[0][0].first == "B" ? UInt64(1e9 * (commands[0].last.flatMap(Double.init) ?? 0)) : 0
+    }
 
     var text: String {
         let result = end.map { "\($0.reply.summary) at \($0.ns / 1000) µs" } ?? "no reply"

@@ -115,14 +115,17 @@ final class Channels: Routine {
             }
             guard call.isAcknowledged, let endNs = call.end?.ns else { continue }
             let dueNs = endNs + Self.deliveryNs
+            // Publishers reach only the subscribers of their own region for certain.
+            let nodes = cluster.nodes.map(\.index).filter {
+                cluster.region(of: $0) == cluster.region(of: call.node)
+            }
+            call.isChecked = scene.isCalm(during: call.startNs...dueNs, among: nodes)
             for subscription in message.audience where dueNs < subscription.openNs {
                 let defect = defect(of: number, in: subscription.received)
-                if dueNs < scene.health.healthyUntilNs {
-                    checker.cases.add(Rule.messagesArrive.rawValue)
-                    if let defect { scene.fail(.messagesArrive, "\(call.text) \(defect)") }
-                } else if defect != nil {
-                    checker.excuse(.messagesArrive, .subscriberUnreachable)
-                }
+                checker.check(
+                    .messagesArrive, holds: defect == nil,
+                    unless: call.isChecked ? nil : .subscriberUnreachable,
+                    "\(call.text) \(defect ?? "")")
             }
         }
     }

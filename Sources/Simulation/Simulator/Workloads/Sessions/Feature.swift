@@ -24,10 +24,12 @@ enum Feature: String, CaseIterable {
     case channels
     /// One client that pushes to and pops from a long queue, through each node in turn.
     case backlogs
+    /// Increments of one key.
+    case counters
 
     /// These take little time and few keys, so the full mix adds them to the workloads it draws.
     static let extras: [Feature] = [.fieldTTLs, .channels, .backlogs]
-    static let mains = allCases.filter { !extras.contains($0) }
+    static let mains = allCases.filter { !extras.contains($0) && $0 != .counters }
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
     ///
@@ -91,6 +93,7 @@ enum Feature: String, CaseIterable {
                 "script GET A; GET B; SET A $0-3; SET B $1+3", "multi DECRBY A %; INCRBY B %",
                 "MGET A B C", "multi GET A; GET B; GET C", "GET A", "GET A",
             ]
+        case .counters: ["INCR X", "INCR X", "INCR X", "GET X"]
         case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
         // Each of these is a `Routine`.
         case .leases, .waiters, .jobs, .caches, .fieldTTLs, .channels, .backlogs: []
@@ -100,7 +103,8 @@ enum Feature: String, CaseIterable {
     /// Reads everything that a key holds.
     func read(_ key: String) -> [String] {
         switch self {
-        case .strings, .bank, .registers, .transfers, .locks, .jobs, .channels: ["GET", key]
+        case .strings, .bank, .registers, .transfers, .locks, .jobs, .channels, .counters:
+            ["GET", key]
         case .queues, .leases, .waiters, .backlogs: ["LRANGE", key, "0", "-1"]
         case .sets, .pairs: ["SMEMBERS", key]
         case .caches: ["DUMP", key]

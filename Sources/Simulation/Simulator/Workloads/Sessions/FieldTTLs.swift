@@ -54,7 +54,7 @@ final class FieldTTLs: Routine {
 
 extension GroupChecker {
     /// A field is there until its deadline, and gone after it. The others stay.
-    mutating func checkFields(_ group: KeyGroup) {
+    mutating func checkFields(_ group: KeyGroup, _ excuses: GroupExcuses) {
         guard let creation = group.calls.first, creation.isAcknowledged,
             let createdNs = creation.end?.ns
         else { return }
@@ -62,7 +62,7 @@ extension GroupChecker {
         let lifeNs = FieldTTLs.lifeMs * 1_000_000
         let renewal = group.calls.dropFirst().first { !$0.listsFields }
         let isRenewed = renewal?.end?.reply == .array([.integer(1)])
-        let limit = horizon(of: group)
+        for call in group.calls { call.isChecked = excuses.order(of: call) == nil }
         // The first reply that has shown `timed` as expired, if that binds later ones.
         var expiredTick = UInt64.max
         for read in group.calls where read.listsFields && read.isAcknowledged {
@@ -71,7 +71,7 @@ extension GroupChecker {
             let isOver = read.startNs > createdNs + lifeNs + marginNs
             let gone = isOver ? timed : expiredTick < read.ticks.start ? ["timed"] : []
             cases.add(Rule.fieldsExpire.rawValue)
-            if let field = gone.first(where: reply.strings.contains), isOver || endNs < limit.ns {
+            if let field = gone.first(where: reply.strings.contains), isOver || read.isChecked {
                 return scene.fail(.fieldsExpire, "\(read.text) shows \(field), which has expired")
             }
             if group.mode == .linearizable, !reply.strings.contains("timed") {
@@ -84,8 +84,9 @@ extension GroupChecker {
                 continue
             }
             // The last read is made when the replicas are equal.
-            let reason = read === group.calls.last ? loss(of: creation, in: group) : limit.excuse
-            guard endNs >= limit.ns, let reason else {
+            let reason =
+                read === group.calls.last ? loss(of: creation, in: group) : excuses.order(of: read)
+            guard !read.isChecked, let reason else {
                 return scene.fail(.fieldsExpire, "\(read.text) lacks \(field)")
             }
             excuse(.fieldsExpire, reason)

@@ -4,7 +4,9 @@ internal import MartletRESP
 
 extension GroupChecker {
     /// A backup has every write that was acknowledged before it began, and whole transactions.
-    mutating func check(_ backup: ClusterBackups.Restored, _ group: KeyGroup) {
+    mutating func check(
+        _ backup: ClusterBackups.Restored, _ group: KeyGroup, _ excuses: GroupExcuses
+    ) {
         let calls = group.calls.filter { $0.startNs <= backup.endNs }
         guard [.transfers, .pairs, .queues].contains(group.feature), let first = calls.first else {
             return
@@ -40,13 +42,9 @@ extension GroupChecker {
             ? contents.joined().compactMap { Int($0) }.reduce(0, +) == 0
             : group.feature == .queues || contents[0].sorted() == contents[1].sorted()
         guard !isWhole else { return }
-        let read = Call(.plain, [], startNs: backup.startNs)
-        read.end = (backup.endNs, .ok)
         if group.mode == .available, group.feature == .transfers {
             excuse(.backupsWhole, .availableMode)
-        } else if let reason = firstBulkWriteNs(in: group) <= backup.endNs
-            ? .bulk : tearing(at: read, in: group)
-        {
+        } else if let reason = excuses.tearing(atNs: backup.endNs) {
             excuse(.backupsWhole, reason)
         } else {
             scene.fail(.backupsWhole, "\(title), which is a part of a transaction")

@@ -39,6 +39,7 @@ extension GroupChecker {
             return excuse(.jobsWhole, reason)
         }
         cases.add(Rule.jobsWhole.rawValue)
+        (last.isChecked, job.isChecked) = (true, true)
         guard seen != last.commands[0].dropFirst(2).first else { return }
         guard plan.options.consistency.r > 1 || group.mode == .linearizable else {
             return excuse(.jobsWhole, .weakQuorum)

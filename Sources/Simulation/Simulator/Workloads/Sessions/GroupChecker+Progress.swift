@@ -8,18 +8,19 @@ extension GroupChecker {
     /// How soon a push must wake its waiters, and what a waiter that is gone may add.
     private static let (wakeNsMax, goneNsMax): (UInt64, UInt64) = (900_000_000, 1_100_000_000)
 
-    /// Until then nothing at all had happened to the cluster.
-    private var calmUntilNs: UInt64 {
-        plan.changesTopology || plan.workloads?.changesModes == true
-            ? 0 : scene.health.healthyUntilNs
+    /// Whether nothing has happened to the cluster that could still delay the group's calls.
+    private func isCalm(_ group: KeyGroup, untilNs: UInt64) -> Bool {
+        let sinceNs = group.createdNs - min(group.createdNs, Self.crashNsMax)
+        return !plan.changesTopology && plan.workloads?.changesModes != true
+            && scene.isCalm(during: sinceNs...untilNs)
     }
 
     mutating func checkProgress(_ group: KeyGroup) {
         guard group.feature != .waiters else { return checkWaiters(group) }
         for call in group.calls {
-            guard let end = call.end, end.ns < scene.health.isolatedUntilNs else { continue }
+            guard let end = call.end else { continue }
             cases.add(Rule.locksInTime.rawValue)
-            let isCalm = end.ns < calmUntilNs
+            let isCalm = isCalm(group, untilNs: end.ns)
             if end.ns - call.startNs > (isCalm ? Self.calmNsMax : Self.crashNsMax) {
                 scene.fail(.locksInTime, "\(call.text) has waited too long")
             } else if isCalm, let code = end.reply.errorLine?.code,
@@ -45,10 +46,10 @@ extension GroupChecker {
         for push in group.calls where push.commands[0][0] == "RPUSH" && push.isAcknowledged {
             pushed += push.commands[0].count - 2
             var dueNs = (push.end?.ns ?? 0) + Self.wakeNsMax
-            let isCalm = dueNs < calmUntilNs
+            let isCalm = isCalm(group, untilNs: dueNs)
             if !isCalm { dueNs += UInt64(gone) * Self.goneNsMax }
             // A log serves nobody while it elects a leader.
-            guard dueNs < (group.mode == .linearizable ? calmUntilNs : scene.health.isolatedUntilNs)
+            guard isCalm || group.mode != .linearizable
             else {
                 return excuse(.waitersServed, .nodeStalled)
             }

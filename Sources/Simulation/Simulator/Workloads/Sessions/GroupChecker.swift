@@ -1,3 +1,5 @@
+internal import MartletEngine
+internal import MartletEssentials
 internal import MartletHistories
 internal import MartletInjection
 internal import MartletMembership
@@ -16,108 +18,84 @@ struct GroupChecker {
 
     init(_ scene: Scene, _ plan: Plan) { (self.scene, self.plan) = (scene, plan) }
 
-    mutating func check(_ group: KeyGroup) {
-        guard group.feature != .leases else { return checkLease(group) }
-        guard group.feature != .jobs else { return checkJobs(group) }
-        guard group.feature != .caches else { return checkCache(group) }
-        guard group.feature != .fieldTTLs else { return checkFields(group) }
-        guard group.feature != .backlogs else { return checkBacklog(group) }
-        guard group.feature != .channels else { return }
+    mutating func check(_ group: KeyGroup, backups: [ClusterBackups.Restored] = []) {
+        let excuses = GroupExcuses(group, scene, plan)
+        switch group.feature {
+        case .leases: return checkLease(group, excuses)
+        case .jobs: return checkJobs(group)
+        case .caches: return checkCache(group)
+        case .fieldTTLs: return checkFields(group, excuses)
+        case .backlogs: return checkBacklog(group)
+        // `Channels` checks its messages itself.
+        case .channels: return
+        case .queues: checkElements(group)
+        case .pairs: checkPairs(group, excuses)
+        case .transfers: checkSums(group, excuses)
+        case .counters: checkIncrements(group, excuses)
+        default: break
+        }
         acknowledged += group.calls.count(where: \.isAcknowledged)
-        checkOrder(group)
+        checkOrder(group, excuses)
         checkRefusals(group)
-        if group.feature == .queues { checkElements(group) }
-        if group.feature == .pairs { checkPairs(group) }
-        if group.feature == .transfers { checkSums(group) }
         if plan.workloads?.isRoomy == true { checkProgress(group) }
+        for backup in backups { check(backup, group, excuses) }
     }
 
     func excuse(_ rule: Rule, _ excuse: Excuse, count: Int = 1) {
         scene.shares.noteExcuse(excuse, rule, count: count)
     }
 
-    /// From when on the group's calls need not be strictly serializable.
-    func horizon(of group: KeyGroup) -> (ns: UInt64, excuse: Excuse) {
-        let flushNs = scene.flushes.all.first { $0.lastNs >= group.createdNs }?.firstNs ?? .max
-        let own: (ns: UInt64, excuse: Excuse) =
-            switch group.mode {
-            case .available: (0, .availableMode)
-            // No transaction loses its driver when a member that has left exits.
-            case .ordered where group.feature == .registers && plan.crashSteps == 0:
-                (scene.health.isolatedUntilNs, .orderedUnderFaults)
-            case .ordered: (scene.health.healthyUntilNs, .orderedUnderFaults)
-            case .linearizable: (scene.health.majoritiesUntilNs, .logMajorityLost)
-            }
-        let limits = [own, (flushNs, .flushed), (firstBulkWriteNs(in: group), .bulk)]
-        return limits.min { $0.ns < $1.ns } ?? own
-    }
-
-    /// Whether the call has more keys than this run's bulk commands keep atomic.
-    private func isBulk(_ call: Call, in group: KeyGroup) -> Bool {
-        guard let keysMax = plan.options.bounds.bulkKeys, group.mode != .linearizable,
-            plan.workloads?.isStrict != true,
-            call.form == .multi || ["MSET", "MGET", "DEL"].contains(call.commands[0][0])
-        else { return false }
-        return group.keys.count(where: call.commands.joined().contains) > keysMax
-    }
-
-    func firstBulkWriteNs(in group: KeyGroup) -> UInt64 {
-        group.calls.first { isBulk($0, in: group) && !RedisModel.onlyReads($0) }?.startNs ?? .max
-    }
-
-    /// Why a call may show, or leave, a part of a transaction.
-    func tearing(at call: Call, in group: KeyGroup) -> Excuse? {
-        let endNs = call.end?.ns ?? .max
-        guard group.mode != .linearizable, endNs >= scene.health.isolatedUntilNs,
-            scene.health.isolatedUntilNs < .max
-        else { return nil }
-        guard plan.options.featureLevel >= .intents else { return .tornBeforeIntents }
-        guard plan.workloads?.isStrict == true, group.mode == .ordered else { return .tornByFaults }
-        // The only copy of an intent or a decision leaves no `Damage` of the group's keys.
-        let mayHaveLostDecision =
-            scene.health.replicasMin == 1 && scene.cluster.nodes.contains(where: \.wasRestored)
-        return mayHaveLostDecision ? .onlyReplicaRestored : nil
-    }
-
-    /// Whoever reads all accounts at once finds their sum unchanged, and so it is in the end.
-    private mutating func checkSums(_ group: KeyGroup) {
-        for call in group.calls where call.isAcknowledged && RedisModel.onlyReads(call) {
-            guard let reply = call.end?.reply, case .array = reply else { continue }
-            checkSum(of: reply.strings, call.text, at: call, in: group)
-        }
-        // Intents that a power loss has taken leave no `Damage`, which would excuse the result.
-        let mayHaveLostIntents =
-            !scene.cluster.options.acknowledgesDurable && scene.health.isolatedUntilNs < .max
-        guard let last = group.calls.last else { return }
-        checkSum(
-            of: Array(group.contents.joined()), "the end state \(group.contents) of \(group.keys)",
-            at: last, in: group, otherwise: mayHaveLostIntents ? .copiesLost : nil)
-    }
-
-    private mutating func checkSum(
-        of values: [String], _ source: @autoclosure () -> String, at call: Call, in group: KeyGroup,
-        otherwise lastReason: Excuse? = nil
+    /// Counts the excuse if there is one. Otherwise the rule is broken unless it `holds`.
+    mutating func check(
+        _ rule: Rule, holds: Bool, unless reason: Excuse?, _ text: @autoclosure () -> String
     ) {
-        cases.add(Rule.transactionsAtomic.rawValue)
-        guard values.compactMap({ Int($0) }).reduce(0, +) != 0 else { return }
-        if group.mode == .available {
-            excuse(.transactionsAtomic, .availableMode)
-        } else if call.end?.ns ?? 0 >= firstBulkWriteNs(in: group) || isBulk(call, in: group) {
-            excuse(.transactionsAtomic, .bulk)
-        } else if let reason = loss(of: group.calls[0], in: group) ?? tearing(at: call, in: group)
-            ?? lastReason
-        {
-            excuse(.transactionsAtomic, reason)
-        } else {
-            scene.fail(.transactionsAtomic, "\(source()) shows a part of a transaction")
+        if let reason { return excuse(rule, reason) }
+        cases.add(rule.rawValue)
+        if !holds { scene.fail(rule, text()) }
+    }
+
+    /// No two acknowledged increments return the same value.
+    private mutating func checkIncrements(_ group: KeyGroup, _ excuses: GroupExcuses) {
+        let increments = group.calls.filter { $0.isAcknowledged && $0.commands[0][0] == "INCR" }
+        cases.add(Rule.incrementsDistinct.rawValue, increments.count)
+        for (index, call) in increments.enumerated() {
+            for earlier in increments[..<index] where earlier.end?.reply == call.end?.reply {
+                check(
+                    .incrementsDistinct, holds: false,
+                    unless: excuses.conflict(of: earlier, and: call),
+                    "\(call.text) repeats the reply of \(earlier.text)")
+            }
         }
+    }
+
+    /// A read of all accounts finds their sum unchanged, and so does the final state.
+    private mutating func checkSums(_ group: KeyGroup, _ excuses: GroupExcuses) {
+        guard let first = group.calls.first else { return }
+        let reason = group.mode == .available ? .availableMode : loss(of: first, in: group)
+        func isBalanced(_ values: [String]) -> Bool {
+            values.compactMap { Int($0) }.reduce(0, +) == 0
+        }
+        for call in group.calls where call.isAcknowledged && RedisModel.onlyReads(call) {
+            guard let (endNs, reply) = call.end, case .array = reply else { continue }
+            check(
+                .transactionsAtomic, holds: isBalanced(reply.strings),
+                unless: reason ?? excuses.tearing(atNs: endNs, read: call),
+                "\(call.text) shows a part of a transaction")
+        }
+        let hasLostCopy =
+            !plan.options.acknowledgesDurable
+            && group.keys.indices.contains { excuses.lossNs(of: $0) != nil }
+        check(
+            .transactionsAtomic, holds: isBalanced(Array(group.contents.joined())),
+            unless: reason ?? (hasLostCopy ? .copiesLost : excuses.tearing(atNs: .max)),
+            "the final balances of \(group.keys.joined(separator: " ")) are \(group.contents)")
     }
 
     /// Why an acknowledged write may be gone; nil if it must not be.
     func loss(of call: Call, in group: KeyGroup) -> Excuse? {
         if call.startNs <= scene.flushes.lastNs { return .flushed }
         if group.mode == .linearizable {
-            return scene.health.majoritiesUntilNs < .max ? .logMajorityLost : nil
+            return hasLostMajority(group) ? .logMajorityLost : nil
         }
         let isDurable = scene.cluster.options.acknowledgesDurable
         let isLost = group.objectKeys.contains {
@@ -127,17 +105,30 @@ struct GroupChecker {
         return isLost ? .copiesLost : nil
     }
 
+    func hasLostMajority(_ group: KeyGroup) -> Bool {
+        let all = scene.cluster.nodes.map(\.index)
+        guard scene.health.majorityLostNs(of: all, scene.damage) != nil else { return false }
+        let topologies = scene.cluster.epochs.topologies(fromEpoch: 0)
+        return group.objectKeys.contains { key in
+            let holders = topologies.flatMap { $0.replicas(of: key).holders }.map {
+                Int($0.rawValue)
+            }
+            return scene.health.majorityLostNs(of: holders, scene.damage) != nil
+        }
+    }
+
     /// One order, consistent with real time, explains all replies.
-    private mutating func checkOrder(_ group: KeyGroup) {
-        let (endNs, reason) = horizon(of: group)
-        func isJudged(_ call: Call) -> Bool {
-            call.isAcknowledged(beforeNs: endNs) && !isBulk(call, in: group)
+    private mutating func checkOrder(_ group: KeyGroup, _ excuses: GroupExcuses) {
+        for call in group.calls where call.isAcknowledged {
+            if let reason = excuses.order(of: call) {
+                excuse(.strictlySerializable, reason)
+            } else {
+                call.isChecked = true
+            }
         }
-        let calls = group.calls.filter {
-            isJudged($0) || $0.startNs < endNs && !RedisModel.onlyReads($0) && !$0.isNotDone
-        }
+        let calls = group.calls.filter { $0.isChecked || excuses.mayBeSeen($0) }
         var operations = calls.map { call in
-            let end = isJudged(call) ? call.end : nil
+            let end = call.isChecked ? call.end : nil
             return Linearizability<RedisModel>.Operation(
                 startNs: call.ticks.start, endNs: end == nil ? nil : call.ticks.end
             ) {
@@ -148,15 +139,14 @@ struct GroupChecker {
         for call in calls where call.end == nil && call.commands[0][0] == "BLPOP" {
             operations.append(.init(startNs: call.ticks.start, endNs: nil) { $0.reinserting() })
         }
-        let count = calls.count(where: isJudged)
-        excuse(
-            .strictlySerializable, reason, count: group.calls.count(where: \.isAcknowledged) - count
-        )
+        let count = calls.count(where: \.isChecked)
         switch Linearizability(operations).check(from: RedisModel()) {
         case .linearizable:
             cases.add(Rule.strictlySerializable.rawValue, count)
             ordered += count
-        case .undecided: excuse(.strictlySerializable, .searchTooLong, count: count)
+        case .undecided:
+            for call in calls { call.isChecked = false }
+            excuse(.strictlySerializable, .searchTooLong, count: count)
         case .impossible(let index):
             scene.fail(.strictlySerializable, "no order explains \(calls[index].text)")
         }
@@ -196,7 +186,7 @@ struct GroupChecker {
     }
 
     /// Nobody sees a part of a transaction, and in the end all of each acknowledged one is stored.
-    private mutating func checkPairs(_ group: KeyGroup) {
+    private mutating func checkPairs(_ group: KeyGroup, _ excuses: GroupExcuses) {
         for call in group.calls where call.form == .script && !call.isNotDone {
             let isWhole: Bool
             if let token = call.token {
@@ -206,21 +196,19 @@ struct GroupChecker {
                 guard case .array(let sizes) = call.end?.reply else { continue }
                 isWhole = sizes.first == sizes.last
             }
-            cases.add(Rule.transactionsAtomic.rawValue)
-            guard !isWhole else { continue }
-            if let reason = loss(of: call.token == nil ? group.calls[0] : call, in: group) {
-                excuse(.transactionsAtomic, reason)
-            } else if call.token == nil || call.isUnknown, let reason = tearing(at: call, in: group)
-            {
-                excuse(.transactionsAtomic, reason)
-            } else {
-                scene.fail(.transactionsAtomic, "\(call.text) shows a part of a transaction")
-            }
+            let reason =
+                call.token == nil
+                ? loss(of: group.calls[0], in: group)
+                    ?? excuses.tearing(atNs: call.end?.ns ?? .max, read: call)
+                : loss(of: call, in: group) ?? excuses.tearing(of: call)
+            check(
+                .transactionsAtomic, holds: isWhole, unless: reason,
+                "\(call.text) shows a part of a transaction")
         }
     }
 
     /// A key whose TTL was removed in time stays, and nobody is told that it has expired.
-    private mutating func checkLease(_ group: KeyGroup) {
+    private mutating func checkLease(_ group: KeyGroup, _ excuses: GroupExcuses) {
         guard group.calls.count > 2, case let renewal = group.calls[1], let end = renewal.end,
             end.reply == .array([.integer(1), .ok])
         else { return }
@@ -230,13 +218,18 @@ struct GroupChecker {
         let elapsedMs = (end.ns - group.createdNs) / 1_000_000
         let isEarly = elapsedMs + UInt64(scene.cluster.clockErrors.spreadMs) < Leases.lifeMs
         // No key expires while a transaction holds it, but a fault can take an ordered key's lock.
-        guard isEarly || end.ns < horizon(of: group).ns else {
+        let isHeld =
+            excuses.order(of: renewal) == nil
+            && (group.mode == .linearizable
+                || group.mode == .ordered && scene.isCalm(during: group.createdNs...end.ns))
+        guard isEarly || isHeld else {
             return excuse(.renewedKeysStay, .nearDeadline)
         }
         cases.add(Rule.renewedKeysStay.rawValue)
+        for call in group.calls { call.isChecked = true }
         if group.contents != [["a", "b", "c"]] {
             scene.fail(.renewedKeysStay, "\(renewal.text) has left \(group.contents)")
-        } else if end.ns < horizon(of: group).ns, scene.cluster.graves[group.objectKeys[0]] != nil {
+        } else if isHeld, scene.cluster.graves[group.objectKeys[0]] != nil {
             scene.fail(.renewedKeysStay, "the key was purged during \(renewal.text)")
         } else if isEarly, group.hasExpiredEvent {
             // With a fallback in its quorum, a majority of the primaries may lack the renewal.

@@ -27,7 +27,7 @@ struct RedisModel: Hashable {
 
     private static let reads = [
         "GET", "MGET", "LLEN", "LRANGE", "SCARD", "SMEMBERS", "HGET", "HLEN", "HVALS", "XLEN",
-        "ZCARD", "ZRANGE", "FENCE",
+        "ZCARD", "ZRANGE", "FENCE", "HKEYS",
     ]
 
     static func onlyReads(_ call: Call) -> Bool {
@@ -102,6 +102,7 @@ struct RedisModel: Hashable {
         case "MSET", "MSETNX":
             for index in [1, 3] { self[words[index]] = [Element(name: words[index + 1])] }
             return words[0] == "MSET" ? .ok : .integer(1)
+        case "INCR": return run(["INCRBY", key, "1"])
         case "INCRBY", "DECRBY":
             let amount = (Int64(words[2]) ?? 0) * (words[0] == "INCRBY" ? 1 : -1)
             let sum = (Int64(old.summary) ?? 0) + amount

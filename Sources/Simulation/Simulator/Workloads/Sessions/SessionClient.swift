@@ -54,7 +54,7 @@ final class SessionClient {
 
     func make(_ call: Call, in group: KeyGroup, then next: @escaping () -> Void = {}) {
         group.calls.append(call)
-        call.ticks.start = group.tick()
+        (call.ticks.start, call.node) = (group.tick(), node ?? 1)
         let end = { [unowned self] (reply: Reply) in
             call.end = (cluster.timeNs, reply)
             call.ticks.end = group.tick()
@@ -86,7 +86,7 @@ final class SessionClient {
     /// Sends several calls at once. All end with the last reply.
     func pipeline(_ calls: [Call], in group: KeyGroup) {
         group.calls += calls
-        for call in calls { call.ticks.start = group.tick() }
+        for call in calls { (call.ticks.start, call.node) = (group.tick(), node ?? 1) }
         let parts = calls.map { call in
             call.form == .multi
                 ? [["MULTI"]] + call.commands + [["EXEC"]]

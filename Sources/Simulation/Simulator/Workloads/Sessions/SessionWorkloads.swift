@@ -219,6 +219,7 @@ final class SessionWorkloads: Workload {
                     guard clients[0].connect(&random) else { return false }
                     if call != nil { cluster.wait(ms: 200) }
                     let read = Call(.plain, [group.feature.read(key)], startNs: cluster.timeNs)
+                    read.isFinal = true
                     clients[0].make(read, in: group)
                     call = read
                     return false
@@ -235,10 +236,7 @@ final class SessionWorkloads: Workload {
     }
 
     func check() {
-        for group in groups {
-            checker.check(group)
-            for backup in backups?.all ?? [] { checker.check(backup, group) }
-        }
+        for group in groups { checker.check(group, backups: backups?.all ?? []) }
         for (_, routine) in routines { routine.check(with: &checker) }
         if let consumer { checker.cases.add(Rule.changesReported.rawValue, consumer.comparedCount) }
     }
@@ -248,6 +246,7 @@ final class SessionWorkloads: Workload {
     }
 
     func report(to exercise: inout Exercise) {
+        exercise.count(groups)
         exercise.checks.add(checker.cases)
         exercise.checks.add("linearizable", checker.ordered)
         exercise.requests.add("acknowledged in sessions", checker.acknowledged)

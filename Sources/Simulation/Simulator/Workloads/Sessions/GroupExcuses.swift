@@ -1,0 +1,224 @@
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
+
+/// Decides which calls of one `KeyGroup` the faults of a run excuse.
+///
+/// It looks at when the calls ran and at what the simulator did then, never at their results. An
+/// outage alone excuses nothing: calls that do not race must still see each other.
+struct GroupExcuses {
+    /// What one call has met.
+    private struct Exposure {
+        let call: Call
+        /// Indices of the group's keys.
+        let keys: [Int]
+        let writes: Bool
+        let timeNs: ClosedRange<UInt64>
+        /// Of the nodes that it can have used.
+        var outages: [Outages.Part] = []
+        var lacksMajority = false
+
+        func races(with other: Exposure) -> Bool {
+            call !== other.call && keys.contains(where: other.keys.contains)
+                && !call.precedes(other.call) && !other.call.precedes(call)
+        }
+    }
+
+    /// How long a call can still run after its client has gone: a lease.
+    private static let orphanNs: UInt64 = 3_000_000_000
+    /// How long a node can keep using a former topology: the longest pause.
+    private static let lagNs: UInt64 = 4_000_000_000
+
+    private let scene: Scene
+    private let plan: Plan
+    private let group: KeyGroup
+    /// The nodes that have held each key while the group was in use.
+    private var holders: [[Int]] = []
+    /// Of the calls that may have run, ascending by their start.
+    private var exposures: [Exposure] = []
+    /// By key: from when on its value may be a merge that no order of the calls explains.
+    private var limits: [(ns: UInt64, excuse: Excuse)?]
+
+    init(_ group: KeyGroup, _ scene: Scene, _ plan: Plan) {
+        (self.group, self.scene, self.plan) = (group, scene, plan)
+        limits = group.keys.map { _ in nil }
+        let (cluster, keys) = (scene.cluster, group.objectKeys)
+        let lastNs =
+            group.calls.last { !$0.isFinal }.map { $0.end?.ns ?? $0.startNs } ?? group.createdNs
+        let topologies = cluster.epochs.topologies(
+            during: group.createdNs...lastNs + Self.orphanNs, lagNs: Self.lagNs)
+        let isLocal =
+            group.mode != .linearizable && cluster.options.regions?.sessionWrites != .each
+            && topologies.allSatisfy { $0.isLocal(keys[0]) }
+        let nodes = cluster.nodes.map(\.index).filter { !isLocal || cluster.region(of: $0) == 0 }
+        holders = keys.map { key in
+            let all = topologies.flatMap { $0.replicas(of: key).holders }
+            return nodes.filter { all.contains(cluster[$0].number) }
+        }
+        exposures = group.calls.filter { !$0.isNotDone }.map { exposure(of: $0, nodes: nodes) }
+        findLimits()
+    }
+
+    private func exposure(of call: Call, nodes: [Int]) -> Exposure {
+        let keys = group.keys.indices.filter { call.commands.joined().contains(group.keys[$0]) }
+        let timeNs = call.startNs...(call.end?.ns ?? call.startNs + call.blockingNs + Self.orphanNs)
+        var exposure = Exposure(
+            call: call, keys: keys, writes: !RedisModel.onlyReads(call), timeNs: timeNs)
+        // Any node can hold the decision of a transaction.
+        let isTransaction = keys.count > 1
+        let used = isTransaction ? nodes : keys.flatMap { holders[$0] } + [call.node]
+        exposure.outages = scene.cluster.outages.parts(during: timeNs, among: used).filter {
+            if case .retired = $0 { group.feature != .registers } else { true }
+        }
+        exposure.lacksMajority = keys.contains { key in
+            let numbers = Set(holders[key].map { scene.cluster[$0].number })
+            return 2 * scene.cluster.absences.mostGone(of: numbers, by: used, during: timeNs)
+                >= scene.health.replicasMin
+        }
+        return exposure
+    }
+
+    // MARK: Order
+
+    private mutating func findLimits() {
+        let flushNs = scene.flushes.all.first { $0.lastNs >= group.createdNs }?.firstNs
+        for key in group.keys.indices {
+            limit(key, from: flushNs, .flushed)
+            limit(
+                key, from: lossNs(of: key),
+                group.mode == .linearizable ? .logMajorityLost : .copiesLost)
+        }
+        let writes = exposures.filter(\.writes)
+        for write in writes {
+            guard let excuse = ownExcuse(of: write) else { continue }
+            for key in write.keys { limit(key, from: write.call.startNs, excuse) }
+        }
+        // A write carries an unexplained value to its other keys.
+        let transactions = writes.filter { $0.keys.count > 1 }
+        for write in repeatElement(transactions, count: group.keys.count).joined() {
+            guard let (ns, excuse) = firstLimit(of: write) else { continue }
+            for key in write.keys { limit(key, from: max(ns, write.call.startNs), excuse) }
+        }
+    }
+
+    private mutating func limit(_ key: Int, from ns: UInt64?, _ excuse: Excuse) {
+        if let ns, ns < limits[key]?.ns ?? .max { limits[key] = (ns, excuse) }
+    }
+
+    /// From when on the key may have lost an acknowledged write to failed disks.
+    func lossNs(of key: Int) -> UInt64? {
+        if group.mode == .linearizable {
+            return scene.health.majorityLostNs(of: holders[key], scene.damage)
+        }
+        let region = scene.damage.lostRegion.flatMap {
+            $0.hadMajority && $0.timeNs >= group.createdNs ? $0.timeNs : nil
+        }
+        let disks = scene.damage.firstUnmaskedNs(
+            group.objectKeys[key], durableOnly: plan.options.acknowledgesDurable,
+            tolerated: (scene.health.replicasMin - 1) / 2)
+        return [region, disks].compactMap(\.self).min()
+    }
+
+    private func firstLimit(of one: Exposure) -> (ns: UInt64, excuse: Excuse)? {
+        let endNs = one.call.isUnknown ? .max : one.timeNs.upperBound
+        return one.keys.compactMap { limits[$0] }.filter { $0.ns <= endNs }.min { $0.ns < $1.ns }
+    }
+
+    private func rivals(of one: Exposure) -> [Exposure] {
+        exposures.filter { $0.writes && $0.races(with: one) }
+    }
+
+    private func ownExcuse(of one: Exposure) -> Excuse? {
+        guard group.mode != .linearizable else { return nil }
+        if isBulk(one) { return .bulk }
+        if one.lacksMajority { return .majorityGone }
+        // A write that has reached a minority can be merged at any later time.
+        if one.writes, one.call.isUnknown, !one.outages.isEmpty { return .unknownOutcome }
+        let rivals = rivals(of: one)
+        guard !rivals.isEmpty else { return nil }
+        guard group.mode == .ordered else { return .availableMode }
+        let isDisturbed = (rivals + [one]).contains { !$0.outages.isEmpty }
+        return isDisturbed && plan.spec.excusesRaces ? .orderedUnderFaults : nil
+    }
+
+    /// Whether the call has more keys than this run's bulk commands keep atomic.
+    private func isBulk(_ one: Exposure) -> Bool {
+        one.keys.count > plan.options.bounds.bulkKeys ?? .max && plan.workloads?.isStrict != true
+            && (one.call.form == .multi
+                || ["MSET", "MGET", "DEL"].contains(one.call.commands[0][0]))
+    }
+
+    private subscript(call: Call) -> Exposure? { exposures.first { $0.call === call } }
+
+    /// Why the call's reply need not fit one order with the others; nil if it must.
+    func order(of call: Call) -> Excuse? {
+        self[call].flatMap { firstLimit(of: $0)?.excuse ?? ownExcuse(of: $0) }
+    }
+
+    /// Whether a write that is excused or unacknowledged can still explain the replies of others.
+    func mayBeSeen(_ call: Call) -> Bool {
+        guard let one = self[call], one.writes else { return false }
+        return firstLimit(of: one).map { call.startNs < $0.ns } ?? true
+    }
+
+    /// Why two acknowledged writes of one key may both have read the same value.
+    func conflict(of first: Call, and second: Call) -> Excuse? {
+        guard let one = self[first], let other = self[second] else { return nil }
+        let endNs = max(one.timeNs.upperBound, other.timeNs.upperBound)
+        if scene.flushes.all.contains(where: { $0.firstNs <= endNs && group.createdNs <= $0.lastNs }
+        ) {
+            return .flushed
+        }
+        if lossNs(of: one.keys[0]) ?? .max <= endNs { return .copiesLost }
+        guard group.mode != .linearizable else { return nil }
+        if exposures.contains(where: { $0.lacksMajority && $0.call.startNs <= endNs }) {
+            return .majorityGone
+        }
+        guard one.races(with: other) else { return nil }
+        return ownExcuse(of: one) ?? ownExcuse(of: other)
+    }
+
+    // MARK: Atomicity
+
+    /// Why a read that ends at `endNs` may show a part of a transaction; nil if it must not.
+    ///
+    /// - Parameter read: nil for a backup or the final state.
+    func tearing(atNs endNs: UInt64, read: Call? = nil) -> Excuse? {
+        guard group.mode != .linearizable else { return nil }
+        return exposures.lazy.filter { $0.call.startNs <= endNs && ($0.writes || $0.call === read) }
+            .compactMap(tearing).first
+    }
+
+    /// Why this transaction may stay incomplete.
+    func tearing(of write: Call) -> Excuse? {
+        group.mode == .linearizable || !write.isUnknown ? nil : self[write].flatMap(tearing)
+    }
+
+    private func tearing(of one: Exposure) -> Excuse? {
+        if isBulk(one) { return .bulk }
+        let (cluster, health) = (scene.cluster, scene.health)
+        // The only copy of a decision leaves no `Damage` on the group's keys.
+        if health.replicasMin == 1, one.writes,
+            cluster.nodes.contains(where: { $0.restoredNs ?? 0 >= one.call.startNs })
+        {
+            return .onlyReplicaRestored
+        }
+        // Runs in which one node at a time crashes have no excuse.
+        guard plan.steps > 0, plan.workloads?.isStrict != true || group.mode != .ordered else {
+            return nil
+        }
+        if one.lacksMajority { return .majorityGone }
+        let rivals = rivals(of: one)
+        if !rivals.isEmpty, (rivals + [one]).contains(where: { !$0.outages.allSatisfy(\.isCrash) })
+        {
+            return .orderedUnderFaults
+        }
+        guard one.writes, one.call.isUnknown, !one.outages.isEmpty else { return nil }
+        if plan.options.featureLevel < .intents { return .tornBeforeIntents }
+        let recoveryNs = one.call.startNs...one.timeNs.upperBound + Self.orphanNs
+        let failed = Set(cluster.outages.parts(during: recoveryNs).flatMap(\.nodes))
+        return 2 * failed.count >= health.replicasMin ? .tornByFaults : nil
+    }
+}

@@ -1,0 +1,114 @@
+import MartletEngine
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import Testing
+
+@testable import MartletSimulator
+
+/// The bounds of the excuses for sessions, on invented histories in five nodes. Times are in
+/// seconds.
+@Suite struct GroupExcusesTests {
+    private static let second: UInt64 = 1_000_000_000
+
+    private let scene: Scene
+    private var plan = Plan(seed: 1, RunSpec(.stalls))
+    private var group = KeyGroup(.transfers, .ordered, number: 1, createdNs: 0)
+
+    init() throws {
+        plan.options = ClusterOptions(nodes: 5, featureLevel: .highest)
+        plan.workloads?.isStrict = false
+        scene = Scene(try Cluster(plan.options))
+        scene.health.sample(scene.cluster, scene.damage)
+    }
+
+    private var excuses: GroupExcuses { GroupExcuses(group, scene, plan) }
+    /// Of key 0, and the other nodes.
+    private var replicas: [Int] { scene.replicas(of: group.objectKeys[0]) }
+    private var others: [Int] { (1...5).filter { !replicas.contains($0) } }
+
+    /// It takes one second. A nil reply is an unknown outcome.
+    @discardableResult
+    private func call(_ name: String, _ keys: Int..., at time: UInt64, reply: Reply? = .integer(1))
+        -> Call
+    {
+        let call = Call(.plain, keys.map { [name, group.keys[$0]] }, startNs: time * Self.second)
+        call.end = reply.map { ((time + 1) * Self.second, $0) }
+        (call.ticks, call.node) = ((time, time + 1), replicas[0])
+        group.calls.append(call)
+        return call
+    }
+
+    private func fail(_ parts: Outages.Part..., at time: UInt64) {
+        for part in parts { scene.cluster.outages.note(part, atNs: time * Self.second) }
+    }
+
+    @Test func `a race is excused only during an outage of a node that it uses`() {
+        let race = [call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
+        fail(.slow(replicas[1]), at: 8)
+        fail(.slow(others[0]), .link(replicas[0], others[0]), at: 10)
+        fail(.slow(replicas[1]), at: 12)
+        #expect(race.map(excuses.order) == [nil, nil])
+        fail(.slow(replicas[2]), at: 10)
+        #expect(race.map(excuses.order) == [.orderedUnderFaults, .orderedUnderFaults])
+    }
+
+    @Test func `an outage excuses no call without a race, and no write that races with a read`() {
+        let calls = [call("INCR", 0, at: 10), call("GET", 0, at: 10), call("INCR", 0, at: 12)]
+        for time: UInt64 in 9...14 { fail(.down(replicas[1]), at: time) }
+        #expect(calls.map(excuses.order) == [nil, .orderedUnderFaults, nil])
+        #expect(excuses.conflict(of: calls[0], and: calls[2]) == nil)
+    }
+
+    @Test func `an excuse spreads only forward, and only by writes of several keys`() {
+        let before = call("GET", 0, at: 5)
+        call("INCR", 0, at: 10, reply: nil)
+        fail(.down(replicas[0]), at: 10)
+        call("GET", 0, 2, at: 20)
+        let untouched = call("GET", 1, at: 25)
+        call("INCR", 0, 1, at: 30)
+        let calls = [before, untouched, call("GET", 2, at: 40), call("GET", 1, at: 40)]
+        #expect(calls.map { excuses.order(of: $0) != nil } == [false, false, false, true])
+    }
+
+    @Test mutating func `available keys are excused only for races`() {
+        group = KeyGroup(.counters, .available, number: 1, createdNs: 0)
+        let calls = [call("INCR", 0, at: 5), call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
+        #expect(calls.map(excuses.order) == [nil, .availableMode, .availableMode])
+    }
+
+    @Test func `a majority is gone only while two of the key's replicas are`() {
+        let loop = Cluster.LoopID(node: replicas[0], life: 1, shard: 0)
+        for (node, time) in [(others[0], 1), (replicas[1], 1), (replicas[2], 10)] {
+            scene.cluster.absences.note(
+                .connectionRefused(scene.cluster[node].number), at: loop,
+                atNs: UInt64(time) * Self.second)
+        }
+        scene.cluster.absences.noteEnd(of: loop.node, atNs: 12 * Self.second)
+        let calls = [5, 10, 15].map { call("GET", 0, at: $0) }
+        #expect(calls.map(excuses.order) == [nil, .majorityGone, nil])
+    }
+
+    @Test mutating func `a log is excused only by failed disks of its own replicas`() {
+        group = KeyGroup(.counters, .linearizable, number: 1, createdNs: 0)
+        let read = call("GET", 0, at: 100)
+        let found = (others + replicas.prefix(2)).map { node in
+            scene.cluster[node].restoredNs = 0
+            scene.health.sample(scene.cluster, scene.damage)
+            return excuses.order(of: read)
+        }
+        #expect(found == [nil, nil, nil, .logMajorityLost])
+    }
+
+    @Test mutating func `a torn transaction takes an unknown outcome and two failed nodes`() {
+        call("INCR", 0, 1, at: 2)
+        fail(.down(1), .down(2), at: 2)
+        call("INCR", 0, 1, at: 10, reply: nil)
+        fail(.down(1), at: 10)
+        #expect(excuses.tearing(atNs: .max) == nil)
+        fail(.down(2), at: 11)
+        #expect([9 * Self.second, .max].map { excuses.tearing(atNs: $0) } == [nil, .tornByFaults])
+        plan.workloads?.isStrict = true
+        #expect(excuses.tearing(atNs: .max) == nil)
+    }
+}

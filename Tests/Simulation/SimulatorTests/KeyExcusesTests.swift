@@ -1,0 +1,87 @@
+import MartletControlPlane
+import MartletEngine
+import MartletMembership
+import MartletObjects
+import MartletPlacement
+import MartletRecords
+import Testing
+
+@testable import MartletSimulator
+
+/// The bounds of the excuses for single keys. Each test erases data where no fault explains it.
+@Suite struct KeyExcusesTests {
+    private let scene: Scene
+    private var cluster: Cluster { scene.cluster }
+
+    init() throws {
+        var options = ClusterOptions(comparesTrees: true, featureLevel: .highest)
+        options.consistency = Consistency(r: 2, w: 2, pr: 2, pw: 2, timeoutMs: 1000)
+        options.control.settleNs = 0
+        scene = Scene(try Cluster(options))
+    }
+
+    private func observe(with checker: any Checker) {
+        cluster.observer = { [unowned scene] in
+            scene.record($0)
+            checker.observe($0, in: scene)
+        }
+    }
+
+    private func erase(_ name: String, on nodes: Int...) {
+        for node in nodes { cluster[node].disk.tamper(ObjectKey(Array(name.utf8))) { $0 = nil } }
+    }
+
+    @Test(arguments: [(1, 0, true), (2, 0, false), (1, 3000, false)])
+    func `only a prompt exit of its coordinator excuses a missing hint`(
+        node: Int, afterMs: Int, isExcused: Bool
+    ) {
+        observe(with: HandoffChecker())
+        _ = cluster.ask("SET r0 v", at: 1)
+        cluster.wait(ms: UInt64(afterMs))
+        erase("r0", on: 3)
+        cluster.crash(node, losesPower: false)
+        cluster.observer?(.drained)
+        #expect(scene.findings.isEmpty == isExcused)
+    }
+
+    @Test(arguments: [CollectionKey.Use.lasting, .mixed], [1, 2])
+    func `a lost element takes as many lost copies as had synced it`(
+        use: CollectionKey.Use, lost: Int
+    ) {
+        observe(with: CollectionChecker(.set))
+        let name = CollectionKey(type: .set, use: use).name
+        _ = cluster.ask("SADD \(name) e", at: 1)
+        for node in 1...3 {
+            scene.noteDamage(
+                of: ObjectKey(Array(name.utf8)), on: node, node <= lost ? .corruption : .powerLoss)
+        }
+        erase(name, on: 1, 2, 3)
+        cluster.observer?(.healed)
+        #expect(scene.findings.isEmpty == (lost == 2))
+    }
+
+    @Test func `a finished change of n excuses no read`() {
+        observe(with: MonotonicReadChecker())
+        _ = cluster.ask("SET r0 v", at: 1)
+        cluster.governance.propose(.replicate(n: 2), at: 1)
+        #expect(
+            cluster.wait(msMax: 60_000) {
+                cluster.shards.allSatisfy { $0.topology.n == 2 && !$0.topology.isMoving }
+            })
+        for node in 1...3 { cluster.stop(node) }
+        erase("r0", on: 1, 2, 3)
+        for node in 1...3 { cluster.start(node) }
+        cluster.wait(ms: 1000)
+        _ = cluster.ask("DGET r0", at: 1)
+        #expect(scene.findings.map(\.checker) == [Rule.monotonicReads.rawValue])
+    }
+
+    @Test func `the acknowledgement of a write without a value is checked or counted`() {
+        let checker = AcknowledgementChecker()
+        observe(with: checker)
+        for command in ["SADD k e", "PEXPIRE k 5000", "DEL k", "DEL k"] {
+            _ = cluster.ask(command, at: 1)
+        }
+        #expect([checker.cases, scene.shares.excuses.total] == [3, 1])
+    }
+}
