@@ -16,6 +16,10 @@ import Testing
         #expect(try RunSpec(isLong: true).run(8_004_444).findings == [])
     }
 
+    @Test func `a repair that was read before a purge does not bring the value back`() throws {
+        #expect(try RunSpec().run(3_002_278).findings == [])
+    }
+
     @Test func `confirmations of unchanged keys stay within the bound on requests`() throws {
         #expect(try RunSpec(.regions, isLong: true).run(7_700_003).findings == [])
     }

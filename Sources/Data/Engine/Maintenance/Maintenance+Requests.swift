@@ -75,6 +75,8 @@ extension Maintenance {
                 return requester.refuse(.overloaded, &context)
             }
             keyComparisons.serve(keys, of: partition, requester, &store, &context)
+        case .purge(.confirm(let tombstones)) where isRepairing(tombstones):
+            requester.refuse(.overloaded, &context)
         case .purge(let request):
             tombstoneGC.serve(request, of: partition, requester, inFlight, &store, &context)
         case .watermark(let ms):
@@ -83,6 +85,20 @@ extension Maintenance {
             rebalance.serve(
                 streamFrom: start, acceptsFile: acceptsFile, requester, store.trees, &context)
         }
+    }
+
+    /// Whether anti-entropy may still deliver an older record of one of these keys, which would
+    /// outlive the purge. The round's rest does not rule that out: a replica can get a tombstone
+    /// after it.
+    private func isRepairing(_ tombstones: [PeerTombstone]) -> Bool {
+        let ranges = antiEntropy.running.compactMap(\.rangeInFlight) + keyComparisons.rangesInFlight
+        return !ranges.isEmpty
+            && tombstones.contains { tombstone in
+                let key = RecordKey.head(of: ObjectKey(tombstone.key))
+                return ranges.contains {
+                    !key.lexicographicallyPrecedes($0.from) && key.lexicographicallyPrecedes($0.to)
+                }
+            }
     }
 
     private static func refusal(

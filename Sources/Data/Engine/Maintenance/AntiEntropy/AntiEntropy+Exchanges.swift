@@ -34,6 +34,16 @@ struct RunningExchange: Sendable {
     /// Set while it sends everything that differs both ways, and nothing was refused: the count of
     /// corrupt records at its start. An unreadable record is not sent, so that must not change.
     var completeUnlessCorrupt: UInt64?
+    /// The range of its latest scan.
+    var scanned: KeyRange?
+
+    /// The keys of which it has read records that the peer may still receive.
+    var rangeInFlight: KeyRange? {
+        switch stage {
+        case .reading(_, _?), .comparingKeys, .sending: scanned
+        case .reading(_, nil), .comparingSums, .resting, .catchingUp: nil
+        }
+    }
 
     func grid(_ partitioning: Partitioning) -> SegmentGrid {
         SegmentGrid(partition: partition, partitioning: partitioning, scale: exchange.scale)
@@ -277,6 +287,7 @@ extension AntiEntropy {
             return running[index].stage = .reading(range, nil)
         }
         let scan = store.beginScan(of: range, Self.chunkMax, &context)
+        running[index].scanned = range
         _ = wait(index, .reading(range, scan), for: context.routing.node, context.now.monotonicNs)
     }
 

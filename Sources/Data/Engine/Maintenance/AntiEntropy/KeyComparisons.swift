@@ -35,7 +35,14 @@ struct KeyComparisons: MaintenanceJob {
     /// In the order of arrival.
     private var reading: [Comparison] = []
     /// Objects on their way to requesters, with the responses that follow them.
-    private var sending = RequestTable<(PeerRequester, AntiEntropyResponse, KeyComparison)>(.push)
+    private var sending = RequestTable<(PeerRequester, AntiEntropyResponse, KeyRangeDigests)>(.push)
+
+    /// The keys of which it has read records that a requester may still receive.
+    var rangesInFlight: [KeyRange] {
+        (reading.filter { $0.scan != nil }.map(\.keys) + sending.entries.map(\.pending.2)).map {
+            KeyRange(from: $0.from, to: $0.to)
+        }
+    }
 
     mutating func serve(
         _ keys: KeyRangeDigests, of partition: PartitionID, _ requester: PeerRequester,
@@ -119,7 +126,7 @@ struct KeyComparisons: MaintenanceJob {
         let response = AntiEntropyResponse.wanted(wanted.map { UInt16($0) }, until: next)
         guard !entries.isEmpty else { return requester.respond(response, &context) }
         let id = sending.issue(
-            (requester, response, mode), to: [requester.node], deadlineNs: one.deadlineNs)
+            (requester, response, one.keys), to: [requester.node], deadlineNs: one.deadlineNs)
         let work = AntiEntropy.charge(entries, &context)
         outbox.post(.antiEntropy(.sent(work, partition, to: requester.node)), &context)
         context.send(.handoff(id: id, entries: entries), to: requester.node, about: one.replicas)
@@ -130,9 +137,9 @@ struct KeyComparisons: MaintenanceJob {
     ) {
         // Late or duplicate.
         guard let entry = sending.accept(response.id, from: response.node) else { return }
-        let (requester, wanted, mode) = entry.pending
+        let (requester, wanted, keys) = entry.pending
         guard case .handedOver(_, _, let refused) = response.message,
-            refused.isEmpty || mode != .complete
+            refused.isEmpty || keys.comparison != .complete
         else { return requester.refuse(.overloaded, &context) }
         requester.respond(wanted, &context)
     }
