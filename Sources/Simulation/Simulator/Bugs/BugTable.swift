@@ -186,7 +186,7 @@ extension InjectedBug {
                 needs: [.races], features: [.waiters])
         case .leaverKeepsTurn:
             Row(
-                "a waiter that leaves with its turn wakes nobody else", [.waitersServed],
+                "a waiter that leaves with its turn wakes no other", [.waitersServed],
                 seeds: 100, needs: [.races], features: [.waiters])
         case .waitsAtFormerHome:
             Row(
