@@ -36,8 +36,7 @@ final class MoveChecker: Checker {
             guard let before = earlier.transfer(of: transfer.partition), before.isCopying,
                 before.isJoint, transfer.stage != .withdrawn
             else { continue }
-            // The joining replica of a transfer that begins now had no part in the one before.
-            checkDrained(before, earlier, scene)
+            checkDrained(before, topology, scene)
             if transfer.stage == .filling { noteDue(transfer.partition, topology, scene) }
             if transfer.stage == .serving { checkFilled(transfer, topology, scene) }
         }
