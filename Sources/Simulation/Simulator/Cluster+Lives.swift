@@ -244,11 +244,14 @@ extension Cluster {
     func putBack(_ index: Int, to earlier: Disk) {
         guard !self[index].isRunning else { return }
         let lost = self[index].disk.keysLost(to: earlier, of: self[index].number)
+        let revived = earlier.keys.filter {
+            graves[$0] != nil && self[index].disk.records[$0] == nil && replicas(of: $0) == [index]
+        }
         let hintsLost = self[index].disk.hintsThatDiffer(from: earlier)
         self[index].disk = earlier
         self[index].disk.facts.isRestored = true
         self[index].restoredNs = timeNs
-        for key in lost { observer?(.damaged(node: index, key, .putBack)) }
+        for key in lost + revived { observer?(.damaged(node: index, key, .putBack)) }
         for key in hintsLost { observer?(.damaged(node: index, key, .hintPutBack)) }
     }
 

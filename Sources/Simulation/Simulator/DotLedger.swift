@@ -62,7 +62,7 @@ struct DotLedger {
     /// One event at `node` has led to these stores, in this order; `writes` of them are writes of
     /// its own, the others merges of what others wrote.
     ///
-    /// - Parameter resent: how many transactions' keys it has replicated without storing them.
+    /// - Parameter resent: how many writes of transactions it has replicated without storing them.
     /// - Parameter actorsMax: contexts are cut to it.
     mutating func note(
         _ stores: [(key: ObjectKey, object: Object)], by node: NodeNumber, writes: Int,

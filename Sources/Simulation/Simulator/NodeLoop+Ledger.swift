@@ -45,12 +45,12 @@ extension NodeLoop {
             cluster.ledger.noteHint(hint.key, hint.object, by: cluster[index].number, origin)
         }
         if !stores.isEmpty || writes > 0 {
-            var resent = Set<ObjectKey>()
-            for case .send(_, .write(_, let name, _, _, _, _, _), _, _) in effects
-            where ObjectKey(name).mayBeStaged {
-                resent.insert(ObjectKey(name))
+            // By request ID: a recovery may commit a write again in the same event.
+            var resent = Set<UInt64>()
+            for case .send(_, .write(let id, let name, _, _, _, _, _), _, _) in effects {
+                let key = ObjectKey(name)
+                if key.mayBeStaged, !stores.contains(where: { $0.key == key }) { resent.insert(id) }
             }
-            resent.subtract(stores.map(\.key))
             cluster.ledger.note(
                 stores, by: cluster[index].number, writes: writes, resent: resent.count,
                 actorsMax: cluster.options.contextActorsMax, origin)

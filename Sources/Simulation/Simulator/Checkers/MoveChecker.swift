@@ -36,6 +36,8 @@ final class MoveChecker: Checker {
             guard let before = earlier.transfer(of: transfer.partition), before.isCopying,
                 before.isJoint, transfer.stage != .withdrawn
             else { continue }
+            // So does the cancellation for a lost node, after which this is another transfer.
+            if let node = before.newcomer, topology.standing(of: node) != .member { continue }
             checkDrained(before, topology, scene)
             if transfer.stage == .filling { noteDue(transfer.partition, topology, scene) }
             if transfer.stage == .serving { checkFilled(transfer, topology, scene) }
