@@ -39,6 +39,32 @@ import Testing
 
     private func value(_ cluster: Cluster) -> Reply? { cluster.ask("GET k", at: 1) }
 
+    /// The next attempt may go to the same node, as it does for a linearizable key.
+    @Test(arguments: [PeerMessage.Refusal.late, .locked, .notReplica])
+    func `a duplicate of a refusal cannot refuse the next attempt`(refusal: PeerMessage.Refusal)
+        throws
+    {
+        let cluster = try cluster()
+        for replica in [1, 2, 4] { cluster.network.rules[.init(from: 3, to: replica)] = .hold }
+        var attempts: [(id: UInt64, node: Int)] {
+            cluster.network.held.flatMap { frame in
+                frame.messages.compactMap {
+                    if case .forward(let id, _, _) = $0 { (id, frame.to) } else { nil }
+                }
+            }
+        }
+        _ = cluster.ask("INCR k", at: 3)
+        let first = try #require(attempts.first)
+        let event = ShardEvent.received(
+            .refused(id: first.id, refusal), from: cluster[first.node].number,
+            link: LinkID(rawValue: 0), PeerFrameHeader(epoch: cluster.epochs.newestEpoch))
+        for _ in 0..<2 {
+            cluster.post(event, to: 3, shard: 0)
+            cluster.wait(ms: 20)
+        }
+        #expect(attempts.map { $0.id == first.id } == [true, false])
+    }
+
     @Test func `reads that queue behind a command from before a move keep the bound`() throws {
         var options = Cluster.Options()
         (options.nodes, options.inFlightMax) = (4, 4)

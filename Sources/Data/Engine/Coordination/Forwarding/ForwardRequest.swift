@@ -5,15 +5,10 @@ struct ForwardRequest: InFlight {
     struct Attempt: Sendable {
         var node: NodeNumber
         var atNs: UInt64
-        var isSecondTry = false
     }
 
-    /// Set in the ID of an attempt after `wasLate`, so that a duplicate of the first refusal is not
-    /// taken for a refusal of the second attempt.
-    static let secondTry: UInt64 = 1 << 31
     /// Set in the ID for `CLIENT NO-TOUCH`. Earlier releases only echo it, and count the use.
     static let noTouch: UInt64 = 1 << 30
-    static let flags = secondTry | noTouch
 
     let entry: EntryID
     /// The attempt in flight, and the one before it if a read was hedged.
@@ -30,12 +25,6 @@ struct ForwardRequest: InFlight {
     var wasLate = false
 
     var isInFlight: Bool { last != nil || isLost }
-
-    /// Whether a response with this ID is to the latest attempt at `node`.
-    func expects(_ id: UInt64, from node: NodeNumber) -> Bool {
-        let attempt = last?.node == node ? last : earlier
-        return attempt?.isSecondTry == (id & Self.secondTry != 0)
-    }
 
     func awaits(_ node: NodeNumber) -> Bool { last?.node == node || earlier?.node == node }
 

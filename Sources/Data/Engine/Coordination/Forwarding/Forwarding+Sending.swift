@@ -56,12 +56,7 @@ extension Forwarding {
         of lane: LaneID, with id: EntryID, _ conditions: NodeConditions,
         _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ context: inout ShardContext
     ) {
-        if injected(.forwardsOutOfOrder),
-            let node = coordinator(for: id, nil, conditions, &logs, &queues, &context)
-        {
-            queues[batchOf: lane].inFlightCount += 1
-            return send(id, to: node, &queues, &context)
-        }
+        if injected(.forwardsOutOfOrder), race(id, conditions, &logs, &queues, &context) { return }
         let (batch, first) = (queues[lane].batch, queues[queues.head(of: lane)].forward)
         guard batch.openPass == context.pass, batch.inFlightCount < ForwardedBatch.countMax,
             batch.inFlightCount == queues[lane].commands.count - 1,
@@ -154,19 +149,17 @@ extension Forwarding {
             consistency.beginByNs = remoteNs.map { $0 + portionNs } ?? 0
             if remoteNs != nil { endsNs += portionNs }
         }
-        let isSecondTry = requests.update(number) { forward in
+        _ = requests.update(number) { forward in
             forward.earlier = forward.last
-            forward.last = .init(node: node, atNs: nowNs, isSecondTry: forward.wasLate)
+            forward.last = .init(node: node, atNs: nowNs)
             forward.endsNs = endsNs
-            return forward.wasLate
         }
         var operation =
             request.stableSinceNs == 0
             ? request.operation : forwardedRead(request, to: node, context)
         if request.mayStream { operation = StreamedRead.wrap(operation) }
         let message = PeerMessage.forward(
-            id: number | (isSecondTry == true ? ForwardRequest.secondTry : 0)
-                | (request.consistency.leavesUseUnchanged ? ForwardRequest.noTouch : 0),
+            id: number | (request.consistency.leavesUseUnchanged ? ForwardRequest.noTouch : 0),
             consistency: consistency,
             arguments: KeyRequest(
                 key: request.key.bytes, operation: operation, database: request.key.database
@@ -182,7 +175,7 @@ extension Forwarding {
         _ responseID: UInt64, _ bytes: [UInt8], from node: NodeNumber, _ queues: inout KeyQueues,
         _ replies: inout Replies, _ context: inout ShardContext
     ) -> LaneID? {
-        let (number, nowNs) = (responseID & ~ForwardRequest.flags, context.now.monotonicNs)
+        let (number, nowNs) = (responseID & ~ForwardRequest.noTouch, context.now.monotonicNs)
         // A late response.
         guard isInFlight(number),
             let (id, askedNs, other) = requests.update(
@@ -214,10 +207,9 @@ extension Forwarding {
         _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ replies: inout Replies,
         _ context: inout ShardContext
     ) -> LaneID? {
-        let (number, nowNs) = (responseID & ~ForwardRequest.flags, context.now.monotonicNs)
+        let (number, nowNs) = (responseID & ~ForwardRequest.noTouch, context.now.monotonicNs)
         // A late or repeated refusal.
-        guard var forward = requests[number],
-            refusal == nil || forward.expects(responseID, from: node), forward.remove(node) != nil
+        guard var forward = requests[number], forward.remove(node) != nil
         else { return nil }
         latencies.noteResponse(node, askedNs: nil, nowNs: nowNs)
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
@@ -251,7 +243,7 @@ extension Forwarding {
         // A hedged read is still in flight at another node.
         guard forward.last == nil else { return nil }
         // With a new ID, a duplicate of this refusal cannot refuse the next attempt.
-        if refusal == .locked, let recalled = requests.remove(number) {
+        if refusal != nil, let recalled = requests.remove(number) {
             queues.setForward(requests.insert(recalled), of: id)
         }
         queues[batchOf: lane].openPass = nil
@@ -385,5 +377,21 @@ extension Forwarding {
     mutating func dequeue(_ id: EntryID, _ queues: inout KeyQueues) -> PendingCommand {
         if queues[id].forward != 0 { discard(queues[id].forward) }
         return queues.remove(id)
+    }
+}
+
+// MARK: Injected bugs
+
+extension Forwarding {
+    private mutating func race(
+        _ id: EntryID, _ conditions: NodeConditions, _ logs: inout PartitionLogs,
+        _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) -> Bool {
+        guard let node = coordinator(for: id, nil, conditions, &logs, &queues, &context) else {
+            return false
+        }
+        queues[batchOf: queues[id].lane].inFlightCount += 1
+        send(id, to: node, &queues, &context)
+        return true
     }
 }
