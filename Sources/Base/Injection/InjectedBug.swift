@@ -23,7 +23,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case looksWhereWritten, overtakesInTurns, loadsChangeOrder, forgetsLateBatches
     case takesWrittenForDurable, leavesOutOfTurn, keepsOldReplicas, takesOldStage, treesMissMerges
     case treesCountTwice, finerTreesMissStores, treesComeLate, mergesThePast, trustsBeingAlone
-    case trustsOldPlacement, stopsAskingForCuts, takesUnreadableForKept, purgesAtOnce
+    case trustsOldPlacement, stopsAskingForCuts, keepsUnreadable, purgesAtOnce
     case purgesBeforeHints, purgesByMajority, purgeReusesActors, treesOutlivePurge
     case watermarkFollowsClock, expiresUnseenIncrements, mergeDropsConcurrentAdds
     case readsPassTransactions, transactionsAlwaysWait, dropsLocksOfLostDrivers, dropsIntents
@@ -47,5 +47,5 @@ public enum InjectedBug: CaseIterable, Sendable {
     case purgesHeldKeys, tearsAfterRestart, forgetsVote, sendsBeforeStoring, ignoresLogAge
     case countsLearners, commitsEarlierTerms, truncatesTooMuch, confirmsTooMuch, adoptsVotersLate
     case changesVotersEarly, changesVotersAtOnce, trustsRestoredLog, trustsFewAnswers
-    case answersAnswers, staleLeaderCommits
+    case answersAnswers, staleLeaderCommits, restsBeforeComparing
 }

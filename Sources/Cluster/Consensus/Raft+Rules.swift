@@ -28,9 +28,7 @@ extension Raft {
 
     /// The greatest index that enough nodes have.
     func agreedIndex(_ index: (NodeNumber) -> UInt64) -> UInt64 {
-        if injected(.countsLearners) {
-            return electorate.nodes.map(index).sorted(by: >)[electorate.majority - 1]
-        }
+        if injected(.countsLearners) { return agreedIndexWithLearners(index) }
         return electorate.agreedIndex(index)
     }
 
@@ -38,11 +36,7 @@ extension Raft {
     func nextElectorate(
         towards wanted: [NodeNumber], members: [NodeNumber], isReady: (NodeNumber) -> Bool
     ) -> Electorate? {
-        if injected(.changesVotersAtOnce) {
-            let voters = wanted.filter { electorate.isVoter($0) || isReady($0) }
-            let next = Electorate(voters: voters, learners: members)
-            return next == electorate ? nil : next
-        }
+        if injected(.changesVotersAtOnce) { return jump(to: wanted, members, isReady) }
         return electorate.step(towards: wanted, members: members, isReady: isReady)
     }
 
@@ -50,5 +44,21 @@ extension Raft {
     func mayFollow(_ next: Electorate) -> Bool {
         if injected(.changesVotersAtOnce) { return true }
         return electorate.overlaps(next)
+    }
+}
+
+// MARK: Injected bugs
+
+extension Raft {
+    private func agreedIndexWithLearners(_ index: (NodeNumber) -> UInt64) -> UInt64 {
+        electorate.nodes.map(index).sorted(by: >)[electorate.majority - 1]
+    }
+
+    private func jump(
+        to wanted: [NodeNumber], _ members: [NodeNumber], _ isReady: (NodeNumber) -> Bool
+    ) -> Electorate? {
+        let voters = wanted.filter { electorate.isVoter($0) || isReady($0) }
+        let next = Electorate(voters: voters, learners: members)
+        return next == electorate ? nil : next
     }
 }

@@ -222,9 +222,7 @@ public struct Raft: Sendable {
             .chunkTaken, .takeOver:
             break
         }
-        if injected(.staleLeaderCommits), role == .leader, message.term > term, !message.isLeaders {
-            return noteAppended(log.last.index, by: sender, nowNs)
-        }
+        if injected(.staleLeaderCommits), countAsAck(message, from: sender, nowNs) { return }
         if message.term > term { become(.follower, term: message.term, leader: nil, nowNs) }
         guard message.term == term else {
             // A leader of the past is told by the term of the answer.
@@ -337,5 +335,17 @@ extension RaftMessage {
             .position:
             false
         }
+    }
+}
+
+// MARK: Injected bugs
+
+extension Raft {
+    private mutating func countAsAck(
+        _ message: RaftMessage, from sender: NodeNumber, _ nowNs: UInt64
+    ) -> Bool {
+        guard role == .leader, message.term > term, !message.isLeaders else { return false }
+        noteAppended(log.last.index, by: sender, nowNs)
+        return true
     }
 }

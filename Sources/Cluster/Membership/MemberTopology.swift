@@ -149,10 +149,9 @@ public struct MemberTopology: Sendable {
             adopt(received, into: &effects)
         } else if received == current {
             // The authority did not hear it the first time. It counts on members only.
-            if member != nil { effects.append(.acknowledge(epoch: current.epoch)) }
-            if injected(.answersAnswers), member == nil {
-                effects.append(.acknowledge(epoch: current.epoch))
-            }
+            var isAwaited = member != nil
+            if injected(.answersAnswers) { isAwaited = true }
+            if isAwaited { effects.append(.acknowledge(epoch: current.epoch)) }
         } else if received.epoch == current.epoch {
             effects.append(.report(.sameEpoch(current.epoch)))
         }

@@ -1,6 +1,10 @@
 /// The names that rules and faults have in JSON, where those of earlier releases must stay.
 enum JSONNames {
-    static func of(_ name: String) -> String { released[name] ?? name }
+    /// An excuse's name begins with that of its rule and a colon.
+    static func of(_ name: String) -> String {
+        let head = String(name.prefix { $0 != ":" })
+        return (released[head] ?? head) + name.dropFirst(head.count)
+    }
 
     private static let released = [
         "quorum errors justified": "refusals as asked",
@@ -37,5 +41,23 @@ enum JSONNames {
         "n changed": "another n",
         "keyspace policy changed": "another keyspace policy",
         "keyspace replication factor changed": "another n of a keyspace",
+        "leader receives nothing": "leader hears nobody",
+        "leader's messages lost": "leader not heard",
+        "leadership transfer requested": "leader asked to hand over",
+        "leadership transfer": "leader hands over",
+        "random voter change": "voter changed at will",
+        "crash after an acknowledgement": "crash after a confirmation",
+        "random network partition": "two random groups",
+        "network partition at a voter change": "two groups at a change of voters",
+        "new leader with uncommitted entries": "new leader with open entries of earlier terms",
+        "scans abandoned": "scans given up",
+        "backups consistent": "backups whole",
+        "unchecked": "nobody",
+        "plain commands, with a known writer": "plain commands, written by somebody",
+        "plain commands, not superseded": "plain commands, not replaced",
+        "fallbackCommands": "standIns", "fallbackWrites": "standInWrites",
+        "keysCleanedUp": "keysShed", "recordsRepaired": "recordsHealed",
+        "treeRequests": "treeQuestions",
+
     ]
 }

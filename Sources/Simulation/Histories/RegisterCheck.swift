@@ -40,7 +40,7 @@ struct RegisterCheck {
     private func read(_ read: Event, _ shown: Int?, _ promise: Checker.Promise) -> Defect? {
         let possible = versions.filter { $0.event.mayBeSeen(by: read) }
         if let shown, !possible.contains(where: { $0.number == shown && !$0.isRemoval }) {
-            return Defect(.invented, key, "a read shows version \(shown), which nobody wrote")
+            return Defect(.invented, key, "a read shows version \(shown), which was never written")
         }
         if promise == .eventual { return nil }
         let last = possible.last { $0.event.precedes(read) }
@@ -81,7 +81,7 @@ struct RegisterCheck {
         for number in numbers
         where !versions.contains(where: { $0.number == number && !$0.isRemoval }) {
             return [
-                Defect(.invented, key, "\(replica) has version \(number), which nobody wrote")
+                Defect(.invented, key, "\(replica) has version \(number), which was never written")
             ]
         }
         // A plain write covers what its coordinator knew. Where that was not all, an older version

@@ -42,7 +42,7 @@ struct SiblingCheck {
         let written = Set(possible.compactMap(\.value))
         let strange = shown.filter { !written.contains($0) }
         if strange.isEmpty { return [] }
-        return [Defect(.invented, key, "\(who) shows \(strange), which nobody wrote")]
+        return [Defect(.invented, key, "\(who) shows \(strange), which was never written")]
     }
 
     /// Values that must be there: put for certain, and replaced by nothing that may have happened.

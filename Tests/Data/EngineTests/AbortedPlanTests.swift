@@ -28,7 +28,8 @@ import Testing
     {
         var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
         (options.featureLevel, options.control.settleNs) = (.highest, 0)
-        options.weather = Weather(messageMs: 3, passMs: 1, loadMs: 0, syncMs: 3, keepsOrder: true)
+        options.profile = FaultProfile(
+            messageMs: 3, passMs: 1, loadMs: 0, syncMs: 3, keepsOrder: true)
         let cluster = try Cluster(options)
         var topology: Topology? { cluster[1].disk.facts.topology }
         cluster.wait(ms: 3000)

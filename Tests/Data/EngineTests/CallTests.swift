@@ -96,7 +96,7 @@ import Testing
         let cluster = try makeCluster()
         let call = once("t", cluster) + " INCR k"
         #expect(ask(call, cluster) == .integer(1))
-        cluster.weather.messageMs = 3
+        cluster.profile.messageMs = 3
         let connections = (0..<200).map { _ in send(call, at: 1, cluster) }
         cluster.wait(ms: 2000)
         #expect(connections.allSatisfy { $0?.answered.first?.reply == .integer(1) })
@@ -107,7 +107,7 @@ import Testing
         let cluster = try makeCluster(seed: seed)
         var random = SeededRandom(seed: seed)
         func draw(below bound: Int) -> Int { Int.random(in: 0..<bound, using: &random) }
-        cluster.weather = Weather(messageMs: 3, syncMs: 2, lossOneIn: 300, duplicateOneIn: 50)
+        cluster.profile = FaultProfile(messageMs: 3, syncMs: 2, lossOneIn: 300, duplicateOneIn: 50)
         let calls = (0..<20).map { once("t\($0)", cluster) + " INCR k\($0)" }
         var attempts = calls.map { _ in [ClientConnection?]() }
         for (index, call) in calls.enumerated() {
@@ -124,7 +124,7 @@ import Testing
             for other in others { cluster.mail.heal(victim, other) }
             cluster.wait(ms: 300)
         }
-        cluster.weather = .calm
+        cluster.profile = .calm
         cluster.wait(ms: 5000)
         var made = 0
         for (index, call) in calls.enumerated() {

@@ -31,7 +31,7 @@ import Testing
     }
 
     @Test func `a script that is aborted takes no other with it, and delays none`() throws {
-        let test = try SessionCluster { $0.weather = Weather() }
+        let test = try SessionCluster { $0.profile = FaultProfile() }
         let calls = try ["[INCR a]", "[INCR b, SLEEP 6000]", "[INCR c]"].map { try test.send($0) }
         test.cluster.wait(ms: 200)
         #expect(calls.map(\.openCount) == [0, 1, 0])

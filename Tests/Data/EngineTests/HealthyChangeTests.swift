@@ -20,7 +20,7 @@ import Testing
         options.consistency = options.consistency.replaced(by: majority).among(min(nodes, n))
         options.control.settleNs = 0
         let cluster = try Cluster(options)
-        (cluster.weather.messageMs, cluster.weather.passMs, cluster.weather.syncMs) = (4, 1, 3)
+        (cluster.profile.messageMs, cluster.profile.passMs, cluster.profile.syncMs) = (4, 1, 3)
         cluster.wait(ms: 3000)
         return cluster
     }

@@ -67,7 +67,7 @@ import Testing
         var options = Cluster.Options()
         options.nodes = nodes
         let cluster = try Cluster(options)
-        cluster.weather.messageMs = 1
+        cluster.profile.messageMs = 1
         return cluster
     }
 

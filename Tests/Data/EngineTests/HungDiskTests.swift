@@ -35,20 +35,20 @@ import Testing
 
     @Test(arguments: [script, "INCR k"], [1, 3])
     func `a contended key is delayed only once`(command: String, hung: Int) throws {
-        let test = try SessionCluster { $0.weather.messageMs = 15 }
+        let test = try SessionCluster { $0.profile.messageMs = 15 }
         try expectProgress(of: command, test, hung: hung, in: 2..<13)
     }
 
     @Test(arguments: [script, "SET k v"])
     func `commands are forwarded to other replicas`(command: String) throws {
-        let test = try SessionCluster(nodes: 5) { $0.weather.messageMs = 15 }
+        let test = try SessionCluster(nodes: 5) { $0.profile.messageMs = 15 }
         try expectProgress(of: command, test, hung: test.replicas("k")[0], in: 14..<20)
     }
 
     @Test(arguments: [true, false])
     func `a partition's leader is replaced`(syncsAll: Bool) throws {
         let test = try SessionCluster {
-            ($0.weather.messageMs, $0.comparesTrees, $0.acknowledgesDurable) = (15, true, syncsAll)
+            ($0.profile.messageMs, $0.comparesTrees, $0.acknowledgesDurable) = (15, true, syncsAll)
         }
         test.setKeyspace("k", mode: .linearizable)
         let leader = test.replicas("k")[0]

@@ -54,7 +54,7 @@ import Testing
         var options = ClusterOptions(seed: seed, hasDetectors: true, comparesTrees: true)
         (options.nodes, options.featureLevel, options.confirmsEpoch) = (4, level, true)
         (options.control.settleNs, options.consistency.timeoutMs) = (0, 4000)
-        options.weather = Weather(messageMs: 20, keepsOrder: true)
+        options.profile = FaultProfile(messageMs: 20, keepsOrder: true)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         let clients = (0..<8).flatMap { key in (2...4).map { (key: key, node: $0) } }

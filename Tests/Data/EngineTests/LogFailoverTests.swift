@@ -20,7 +20,8 @@ import Testing
         (options.nodes, options.featureLevel, options.confirmsEpoch) = (nodes, .highest, true)
         (options.purgeRestMs, options.control.settleNs) = (300, 0)
         options.acknowledgesDurable = false
-        options.weather = Weather(messageMs: 3, passMs: 1, loadMs: 0, syncMs: 20, keepsOrder: true)
+        options.profile = FaultProfile(
+            messageMs: 3, passMs: 1, loadMs: 0, syncMs: 20, keepsOrder: true)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         // An empty cluster would change its placement at once.
@@ -86,7 +87,7 @@ import Testing
             try call("SET k 2", at: leader, cluster)
             cluster.network.withoutLogMessages = [1, 2, 3, 4]
             // No unsynced batch then survives the power loss.
-            cluster.weather.syncMs = 0
+            cluster.profile.syncMs = 0
             cluster.crash(leader, losesPower: true)
             cluster.start(leader)
             let id = cluster[replicas[2]].description.id
@@ -118,9 +119,9 @@ import Testing
                 cluster.wait(ms: 100)
                 cluster.crash(first, losesPower: false)
                 cluster.network.withoutLogMessages = []
-                cluster.weather.syncMs = 200
+                cluster.profile.syncMs = 200
                 #expect(try call("GET k", at: second, cluster) == .bulk("1"))
-                cluster.weather.syncMs = 0
+                cluster.profile.syncMs = 0
                 for node in replicas[1...] { cluster.crash(node, losesPower: true) }
                 for node in [first, second] { cluster.start(node) }
                 return try call("GET k", at: first, cluster) == .bulk("2")
@@ -145,7 +146,7 @@ import Testing
             cluster.network.withoutLogMessages = [absent]
             try call("SET k 2", at: leader, cluster)
             cluster.network.withoutLogMessages = [leader, absent, restored]
-            cluster.weather.syncMs = 0
+            cluster.profile.syncMs = 0
             for node in [leader, restored] { cluster.crash(node, losesPower: true) }
             cluster.putBack(restored, to: backup)
             for node in [leader, restored] { cluster.start(node) }

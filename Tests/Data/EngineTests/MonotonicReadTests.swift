@@ -49,13 +49,13 @@ private struct MonotonicRun {
         // Crashes forget nothing, or a quorum might.
         options.acknowledgesDurable = true
         cluster = try Cluster(options)
-        var weather = Weather()
-        weather.messageMs = [0, 2, 20].randomElement(using: &random) ?? 0
-        weather.passMs = [0, 1].randomElement(using: &random) ?? 0
-        weather.syncMs = [0, 3].randomElement(using: &random) ?? 0
-        weather.lossOneIn = [nil, 20, 5].randomElement(using: &random) ?? nil
-        weather.duplicateOneIn = [nil, 10].randomElement(using: &random) ?? nil
-        cluster.weather = weather
+        var profile = FaultProfile()
+        profile.messageMs = [0, 2, 20].randomElement(using: &random) ?? 0
+        profile.passMs = [0, 1].randomElement(using: &random) ?? 0
+        profile.syncMs = [0, 3].randomElement(using: &random) ?? 0
+        profile.lossOneIn = [nil, 20, 5].randomElement(using: &random) ?? nil
+        profile.duplicateOneIn = [nil, 10].randomElement(using: &random) ?? nil
+        cluster.profile = profile
     }
 
     mutating func play() throws -> [String] {

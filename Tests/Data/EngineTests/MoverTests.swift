@@ -22,7 +22,7 @@ import Testing
         options.featureLevel = level
         (options.nodes, options.shards, options.comparesTrees) = (4, 2, true)
         cluster = try Cluster(options)
-        cluster.weather.messageMs = 2
+        cluster.profile.messageMs = 2
         for key in keys { cluster.submit("SET \(key) v", at: 1) }
         cluster.wait(ms: 1000)
     }

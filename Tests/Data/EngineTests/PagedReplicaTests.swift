@@ -65,7 +65,7 @@ import Testing
         }
         stop(0, 1)
         // The delivery of hints is slower than the first command.
-        cluster.weather.loadMs = 100
+        cluster.profile.loadMs = 100
         cluster.start(primaries[2])
         let lengths = (0..<20).map { _ in ask("LLEN big", at: 2) }
         #expect(lengths.allSatisfy { $0 == .integer(91) || $0?.isError == true }, "\(lengths)")
@@ -101,7 +101,7 @@ import Testing
         fill(300)
         stop(2)
         cluster.wipe(primaries[2])
-        cluster.weather.messageMs = 4
+        cluster.profile.messageMs = 4
         cluster.start(primaries[2])
         for _ in 0..<20_000 where pages().isEmpty { cluster.wait(ms: 1) }
         cluster.crash(primaries[2], losesPower: false)

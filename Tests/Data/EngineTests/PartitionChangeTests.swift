@@ -50,7 +50,7 @@ import Testing
         var options = Cluster.Options()
         options.nodes = 5
         let cluster = try Cluster(options)
-        cluster.weather.messageMs = 3
+        cluster.profile.messageMs = 3
         return cluster
     }
 
@@ -58,7 +58,7 @@ import Testing
         var options = Cluster.Options()
         (options.nodes, options.comparesTrees) = (4, true)
         let cluster = try Cluster(options)
-        cluster.weather.messageMs = 3
+        cluster.profile.messageMs = 3
         cluster.wait(ms: 3000)
         let names = (0..<100).map { Array("k\($0)".utf8) }
         let key = try #require(names.first { cluster.replicas(of: ObjectKey($0)).contains(4) })

@@ -108,7 +108,7 @@ import Testing
     @Test func `a result is dropped if another node has written the key meanwhile`() throws {
         let nodes = try makeNodes()
         try nodes.ask("RPUSH a " + members())
-        nodes.cluster.weather.syncMs = 50
+        nodes.cluster.profile.syncMs = 50
         let connections = try [nodes.send("LTRIM a 20 -1"), nodes.send("RPUSH a last", at: 2)]
         for connection in connections { #expect(try !nodes.replies(connection)[0].isError) }
         nodes.cluster.wait(ms: 3000)
@@ -119,7 +119,7 @@ import Testing
         let nodes = try makeNodes()
         try nodes.ask("SADD from " + members())
         nodes.cluster.wait(ms: 100)
-        nodes.cluster.weather.messageMs = 20
+        nodes.cluster.profile.messageMs = 20
         try nodes.send("RENAME from to")
         for _ in 0..<1000 where pages(of: "to", nodes).isEmpty { nodes.cluster.wait(ms: 1) }
         for node in 1...3 { nodes.cluster.crash(node, losesPower: false) }

@@ -51,6 +51,30 @@ import Testing
         for node in cluster.nodes { cluster.post(event, to: node.index, shard: 0) }
     }
 
+    /// Until a replica has the tombstone, it may send the value in a repair.
+    @Test(arguments: [InjectedBug?.none, .restsBeforeComparing])
+    func `the rest begins when the last replica has the tombstone`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let cluster = try cluster { $0.purgeRestMs = 3000 }
+            let (key, replicas) = (key("k"), cluster.replicas(of: key("k")))
+            #expect(cluster.ask("SET k v", at: replicas[1]) == .ok)
+            let way = Network.Way(from: replicas[1], to: replicas[2])
+            cluster.network.rules[way] = .hold
+            cluster.submit("DEL k", at: replicas[1])
+            var lastValueNs = cluster.timeNs
+            cluster.onTick = { [unowned cluster] in
+                if cluster.held(key, by: replicas[2])?.hasValue == true {
+                    lastValueNs = cluster.timeNs
+                }
+            }
+            cluster.wait(msMax: 7000) { cluster.graves[key] != nil }
+            cluster.network.rules[way] = nil
+            for frame in cluster.network.takeHeld(way) { cluster.mail.planArrival(frame) }
+            #expect(cluster.wait(msMax: 30_000) { cluster.graves[key] != nil })
+            #expect((cluster.timeNs - lastValueNs >= 3_000_000_000) == (bug == .none))
+        }
+    }
+
     // MARK: The watermark
 
     @Test(arguments: [InjectedBug?.none, .watermarkFollowsClock])
@@ -146,7 +170,7 @@ import Testing
 
     /// Returns the replica that has not purged the key.
     private func halfPurged() throws -> (Cluster, Int) {
-        let cluster = try cluster { $0.weather.messageMs = 20 }
+        let cluster = try cluster { $0.profile.messageMs = 20 }
         for command in ["SET k 5 PX 100", "INCR k"] {
             cluster.submit(command, at: 1)
             cluster.wait(ms: 40)
@@ -156,7 +180,7 @@ import Testing
         for _ in 0..<5000 where cluster.graves.isEmpty { cluster.wait(ms: 1) }
         let replicas = cluster.replicas(of: key("k"))
         cluster.mail.cut(replicas[0], replicas[2])
-        cluster.weather = .calm
+        cluster.profile = .calm
         cluster.wait(ms: 50)
         try #require(
             replicas.map { cluster.held(key("k"), by: $0) != nil } == [false, false, true])
@@ -194,7 +218,7 @@ import Testing
 
     /// Some write to the counter is always in flight, so its leaf is never equal on two replicas.
     @Test func `a hot partition is purged`() throws {
-        let cluster = try cluster { $0.weather.messageMs = 20 }
+        let cluster = try cluster { $0.profile.messageMs = 20 }
         let quick = ConsistencyOverride(exactly: Consistency(r: 1, w: 1, timeoutMs: 1000))
         var most = 0
         for step in 0..<600 {
@@ -208,7 +232,7 @@ import Testing
         #expect(most < 300)
         cluster.wait(ms: 5000)
         #expect(records(cluster) == [1, 1, 1])
-        cluster.weather = .calm
+        cluster.profile = .calm
         #expect(cluster.ask("GET {q}count", at: 1) == .bulk("1800"))
         #expect(!cluster.isBroken)
     }
@@ -216,7 +240,7 @@ import Testing
     /// The value is on one replica only, and nobody keeps a hint of it.
     @Test(arguments: 0..<3)
     func `every replica of a hot partition gets what the watermark covers`(place: Int) throws {
-        let cluster = try cluster { $0.weather.messageMs = 20 }
+        let cluster = try cluster { $0.profile.messageMs = 20 }
         cluster.wait(ms: 5000)
         let (alone, lonely) = (cluster.replicas(of: key("{q}"))[place], key("{q}lonely"))
         var object = Object()

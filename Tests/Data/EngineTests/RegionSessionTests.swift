@@ -29,7 +29,7 @@ import Testing
     func `a local transaction does not wait for another one's w=EACH`(other: String) throws {
         let test = try makeCluster(hasKeyspaces: true)
         try test.ask(other)
-        test.cluster.weather = Weather(messageMs: 0, passMs: 1, keepsOrder: true)
+        test.cluster.profile = FaultProfile(messageMs: 0, passMs: 1, keepsOrder: true)
         for _ in 0..<5 {
             let startNs = test.cluster.timeNs
             let (slow, fast) = (try test.send(other), try test.send("MSET ql1 v ql2 v"))

@@ -128,7 +128,7 @@ import Testing
             run({ "SET {\($0)}gone 1" }, at: 1, cluster)
             run({ "DEL {\($0)}gone" }, at: 1, cluster)
             cluster.wait(ms: 5000)
-            #expect(cluster[1].disk.hasTombstones == (isNoticed && bug == .none))
+            #expect(cluster[1].disk.tombstones.isEmpty != (isNoticed && bug == .none))
             for step in [cluster.start, cluster.stop, cluster.start] {
                 step(2)
                 cluster.wait(ms: 2000)
@@ -254,7 +254,7 @@ import Testing
         }
     }
 
-    @Test(arguments: [InjectedBug?.none, .takesUnreadableForKept])
+    @Test(arguments: [InjectedBug?.none, .keepsUnreadable])
     func `a key that one replica cannot read is judged by another`(bug: InjectedBug?) throws {
         try injecting(bug) {
             let (cluster, backup) = try purged()

@@ -49,7 +49,7 @@ import Testing
 
     @Test func `a count is exact beside writes, and after a split`() throws {
         try fill(100..<200)
-        test.cluster.weather.loadMs = 20
+        test.cluster.profile.loadMs = 20
         test.cluster.governance.propose(.setBound(.init(Self.cache, sizeMax: 1 << 20)), at: 1)
         for number in 100..<150 { try test.ask("DEL c:\(number); SET c:\(number + 50) 12345") }
         #expect(try size() == 500)

@@ -18,7 +18,7 @@ import Testing
         (options.nodes, options.shards) = (3, 3)
         options.comparesTrees = comparesTrees
         let cluster = try Cluster(options)
-        cluster.weather.messageMs = 3
+        cluster.profile.messageMs = 3
         return cluster
     }
 

@@ -32,7 +32,7 @@ import Testing
             test.keys { !$0.contains(1) && $0.contains(2) }[0]
         )
         let (writer, reader) = (try test.send("MSET \(a) 0 \(b) 0", at: 2), try test.send("PING"))
-        test.cluster.weather.messageMs = 20
+        test.cluster.profile.messageMs = 20
         (test.cluster[1].skewMs, test.cluster[2].skewMs) = (400, -400)
         var (writes, reads) = (2, 0)
         for ms in 0..<20_000 {
@@ -165,7 +165,7 @@ import Testing
     @Test(arguments: [InjectedBug?.none, .trustsUnreadableArbiter])
     func `commands exclude each other while their arbiter is unverified`(bug: InjectedBug?) throws {
         try injecting(bug) {
-            let test = try SessionCluster { $0.weather.messageMs = 12 }
+            let test = try SessionCluster { $0.profile.messageMs = 12 }
             let clients = try (0..<2).map { try test.send("PING", at: 2 + $0) }
             var seen: [Int64] = []
             for _ in 0..<4 {
@@ -238,7 +238,7 @@ import Testing
     }
 
     @Test func `a client's short timeout does not weaken the locks of others`() throws {
-        let test = try SessionCluster { $0.weather.messageMs = 6 }
+        let test = try SessionCluster { $0.profile.messageMs = 6 }
         let clients = try (0..<6).map { try test.send("PING", at: 1 + $0 % 3) }
         var seen: [Int64] = []
         for _ in 0..<3000 {

@@ -31,7 +31,7 @@ import Testing
     @Test func `a finding of an unrelated checker does not count`() throws {
         let bug = try #require(BugSearch.all.first { $0.name == "reusesDot" })
         let unrelated = Finding(checker: Rule.movesEnd.rawValue, text: "", timeMs: 1)
-        let related = Finding(checker: Rule.noDotTwice.rawValue, text: "", timeMs: 2)
+        let related = Finding(checker: Rule.uniqueDots.rawValue, text: "", timeMs: 2)
         #expect(bug.firstCounted(among: [unrelated]) == nil)
         #expect(bug.firstCounted(among: [unrelated, related]) == related)
     }

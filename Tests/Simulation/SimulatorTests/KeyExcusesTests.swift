@@ -60,6 +60,77 @@ import Testing
         #expect(scene.findings.isEmpty == (lost == 2))
     }
 
+    @Test(arguments: [("r0", false, true), ("r1", false, false), ("r0", true, false)])
+    func `lost copies excuse only earlier writes of their own key`(
+        name: String, isBefore: Bool, isExcused: Bool
+    ) {
+        observe(with: DurabilityChecker())
+        if !isBefore { _ = cluster.ask("SET r0 v", at: 1) }
+        for node in 1...2 { scene.noteDamage(of: ObjectKey(Array(name.utf8)), on: node, .putBack) }
+        cluster.wait(ms: 1)
+        if isBefore { _ = cluster.ask("SET r0 v", at: 1) }
+        erase("r0", on: 1, 2, 3)
+        cluster.observer?(.healed)
+        #expect(scene.findings.isEmpty == isExcused)
+    }
+
+    @Test func `a flush excuses only the writes that overlap it`() {
+        observe(with: DurabilityChecker())
+        for step in 0..<3 {
+            _ = cluster.ask("SET r0 v\(step)", at: 1)
+            if step == 1 { scene.record(.flushed(node: 1, shard: 0, stamp: 1, hasServed: true)) }
+            cluster.wait(ms: 1)
+        }
+        #expect(scene.history.operations.map(scene.flushes.fate) == [.flushed, .open, .kept])
+    }
+
+    @Test func `a full context excuses only its key and its partition`() throws {
+        let scene = Scene(try Cluster(ClusterOptions(contextActorsMax: 3)))
+        let keys = ["r0", "r1"].map { ObjectKey(Array($0.utf8)) }
+        for node in 1...3 {
+            #expect(scene.prunedPartitions == [])
+            _ = scene.cluster.ask("SET r0 v\(node)", at: node)
+            _ = scene.cluster.ask("SET r1 w\(node)", at: 1)
+        }
+        #expect(keys.map { scene.mayBePruned($0) } == [true, false])
+        #expect(!scene.mayBePruned(keys[0], sinceNs: scene.cluster.timeNs + 1))
+        #expect(
+            scene.prunedPartitions == [scene.cluster.partitioning.partition(of: keys[0].position)])
+    }
+
+    @Test(arguments: 0...4) func `a corrupt record excuses one key of a count`(count: Int) {
+        observe(with: CountChecker())
+        for name in ["r0", "r1"] { _ = cluster.ask("SET \(name) \(name)", at: 1) }
+        scene.noteDamage(of: ObjectKey(Array("r0".utf8)), on: 1, .corruption)
+        cluster.observer?(.counted(count))
+        #expect(scene.findings.isEmpty == (1...3).contains(count))
+    }
+
+    @Test(arguments: [(2, 1000, true), (1, 1000, false), (2, 13_000, false)])
+    func `only a recent majority of wrong clocks excuses a disagreement`(
+        wrong: Int, afterMs: Int, isExcused: Bool
+    ) {
+        observe(with: ClockChecker())
+        cluster.wait(ms: 3000)
+        for node in 1...wrong { cluster[node].skewMs = 100_000 }
+        cluster.observer?(.sampled)
+        for node in 1...wrong { cluster[node].skewMs = 0 }
+        cluster.wait(ms: UInt64(afterMs))
+        cluster[3].hiddenSkewMs = 5000
+        cluster.observer?(.sampled)
+        #expect(scene.findings.isEmpty == isExcused)
+    }
+
+    @Test(arguments: [1, 2]) func `a stall excuses only the requests of its node`(paused: Int) {
+        observe(with: LivenessChecker())
+        let terms = (cluster.options.consistency, false, UInt64(1))
+        _ = cluster.clients.add(
+            [[], []], at: 1, terms, sentNs: cluster.timeNs, atNs: cluster.timeNs)
+        cluster.pause(paused)
+        cluster.wait(ms: 4000)
+        #expect(scene.findings.isEmpty == (paused == 1))
+    }
+
     @Test func `a finished change of n excuses no read`() {
         observe(with: MonotonicReadChecker())
         _ = cluster.ask("SET r0 v", at: 1)

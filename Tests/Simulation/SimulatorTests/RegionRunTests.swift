@@ -1,32 +1,44 @@
-import MartletSimulator
+import MartletPlacement
 import Testing
 
+@testable import MartletSimulator
+
+/// Runs are chosen by what their plans have, since any change of timing gives a seed another run.
 @Suite struct RegionRunTests {
-    /// Seed 7 removes a region, 204 loses one, and 211 removes one during cuts. All change scopes.
-    @Test(arguments: [7, 204, 211] as [UInt64])
-    func `no rule is broken while regions are cut off, removed and lost`(seed: UInt64) throws {
-        #expect(try RunSpec(.regions, isLong: true).run(seed).findings == [])
+    private func check(where isWanted: (Plan) -> Bool, _ change: (inout Plan) -> Void = { _ in })
+        throws
+    {
+        let plans = (UInt64(1)...1000).map { Plan(seed: $0, RunSpec(.regions)) }.filter(isWanted)
+        try #require(plans.count >= 2)
+        for var plan in plans.prefix(2) {
+            change(&plan)
+            #expect(try SimulationResult(plan).findings == [], "seed \(plan.options.seed)")
+        }
     }
 
-    @Test func `a region's removal is aborted after one member has left`() throws {
-        #expect(try RunSpec(isLong: true).run(8_000_759).findings == [])
+    @Test(arguments: [RegionPlan.Fate.added, .removed, .lost], [false, true])
+    func `no rule is broken while regions and scopes change`(fate: RegionPlan.Fate, aborts: Bool)
+        throws
+    {
+        try check {
+            $0.regions?.fate == fate && $0.regions?.aborts == aborts
+                && $0.regions?.changesScopes == true
+        }
     }
 
-    @Test func `a command behind transactions keeps its lock when the arbiter returns`() throws {
-        #expect(try RunSpec(isLong: true).run(8_004_444).findings == [])
+    @Test func `commands and transactions keep their locks while nodes restart`() throws {
+        try check { $0.crashSteps > 0 }
     }
 
-    @Test func `a repair that was read before a purge does not bring the value back`() throws {
-        #expect(try RunSpec().run(3_002_278).findings == [])
+    @Test func `confirmations in other regions stay within the bound on requests`() throws {
+        try check(where: { $0.spec.needs == [.atomicity] }) {
+            $0.options.regions?.sessionWrites = .each
+            $0.workloads?.features = [.strings, .sets]
+            $0.options.inFlightMax = 2
+        }
     }
 
-    @Test func `confirmations of unchanged keys stay within the bound on requests`() throws {
-        #expect(try RunSpec(.regions, isLong: true).run(7_700_003).findings == [])
-    }
-
-    /// Seed 230 postpones a write whose copies differ. Seed 239 verifies a hot partition.
-    @Test(arguments: [230, 239] as [UInt64])
-    func `postponed writes and comparisons between regions end`(seed: UInt64) throws {
-        #expect(try RunSpec(.regions, isLong: true).run(seed).findings == [])
+    @Test func `comparisons between regions end beside a hot key`() throws {
+        try check { $0.regions?.hasHotKey == true && $0.movesPartitions }
     }
 }

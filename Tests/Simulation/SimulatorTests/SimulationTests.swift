@@ -1,6 +1,7 @@
-import MartletSimulator
 import Synchronization
 import Testing
+
+@testable import MartletSimulator
 
 /// Whole clusters, drawn from fixed seeds. `tools/soak` runs fresh ones.
 @Suite struct SimulationTests {
@@ -22,11 +23,14 @@ import Testing
         #expect(result.findings == [], "seed \(seed): \(result.plan)")
     }
 
-    /// A read through a node that lags behind a change of n, a forwarded batch in two frames, and
-    /// a lost page that only the last read discovers.
-    @Test(arguments: [8_005_114, 8_005_186, 8_005_764] as [UInt64])
-    func `a rare but correct history breaks no rule`(seed: UInt64) throws {
-        #expect(try RunSpec(isLong: true).run(seed).findings == [])
+    @Test func `no excuse is used in a run without its cause`() throws {
+        for seed in Self.seeds {
+            let (exercise, plan) = (try Self.result(seed).exercise, Plan(seed: seed, RunSpec()))
+            let used = Excuse.allCases.filter { excuse in
+                exercise.excuses.rows.contains { $0.name.hasSuffix(": " + excuse.rawValue) }
+            }
+            #expect(used.filter { !$0.hasCause(in: plan, exercise.faults) } == [], "seed \(seed)")
+        }
     }
 
     @Test(arguments: [1003, 1 << 40] as [UInt64])

@@ -1,5 +1,10 @@
-import MartletSimulator
+import MartletMembership
+import MartletPlacement
+import MartletRESP
+import MartletRecords
 import Testing
+
+@testable import MartletSimulator
 
 @Suite struct WorkloadTests {
     @Test(arguments: UInt64(1)...6)
@@ -23,6 +28,26 @@ import Testing
     }
 
     @Test func `a replica that is cut off removes no field that was renewed elsewhere`() throws {
-        #expect(try RunSpec(isLong: true).run(1_100_034).findings == [])
+        let options = ClusterOptions(
+            nodes: 5, hasDetectors: true, comparesTrees: true, featureLevel: .highest)
+        let cluster = try Cluster(options)
+        cluster.wait(ms: 3000)
+        let replicas = cluster.replicas(of: ObjectKey(Array("k".utf8)))
+        let links = replicas[1...].flatMap { one in
+            (1...5).filter { !replicas[1...].contains($0) }.map { (one, $0) }
+        }
+        _ = cluster.ask("HSET k kept 1 renewed 1", at: replicas[0])
+        _ = cluster.ask("HPEXPIRE k 2000 FIELDS 1 renewed", at: replicas[0])
+        for (one, other) in links { cluster.mail.cut(one, other) }
+        cluster.wait(ms: 100)
+        #expect(
+            cluster.ask("HPERSIST k FIELDS 1 renewed", at: replicas[1]) == .array([.integer(1)]))
+        for _ in 0..<10 {
+            cluster.sweepAll()
+            cluster.wait(ms: 1000)
+        }
+        for (one, other) in links { cluster.mail.heal(one, other) }
+        cluster.wait(ms: 10_000)
+        #expect(cluster.ask("HLEN k", at: replicas[0]) == .integer(2))
     }
 }

@@ -75,10 +75,10 @@ import Testing
         #expect(store.named.intersection(foreign) == [])
     }
 
-    /// The hook comes first in an `if` of its own, so the correct rule reads without it.
+    /// A hook is an `if` of its own on one line, so the correct rule reads without it.
     @Test func `injected bugs have one form`() {
         let pure = LayerTable().pure.filter { $0 != "Injection" }
-        let form = /^ *if injected\(\.\w+\)(?:,.*| \{.*)$/
+        let form = /^ *if injected\(\.\w+\)(?:,.*)? \{ .* \}$/
         for file in Repository.sources where pure.contains(file.target) {
             for index in file.codeLines.indices(containing: ["injected(", "injected\n"]) {
                 #expect(file.codeLines[index].contains(form), "\(file.path):\(index + 1)")

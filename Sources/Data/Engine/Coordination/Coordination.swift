@@ -212,9 +212,7 @@ struct Coordination: Sendable {
             gate.noteResponse(to: id, epoch: epoch, from: node, in: &context.confirmation)
             reviewConfirmation(&context)
         case .refused(let id, let refusal):
-            if injected(.countsRefusals) {
-                noteWritten(id, by: node, isDurable: true, &store, &context)
-            }
+            if injected(.countsRefusals) { fakeAck(of: id, by: node, &store, &context) }
             context.noteRefusal(refusal, by: node)
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.

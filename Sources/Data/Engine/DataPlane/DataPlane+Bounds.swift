@@ -59,12 +59,7 @@ extension DataPlane {
                     (number, CoordinationError.topologyChanging))
                 continue
             }
-            if injected(.evictsLocally), let handle = store.peek(victim.key), store.isIdle(handle) {
-                store.purge(handle: handle, &context)
-                context.emit(KeyChange(key: victim.key, events: [.evicted]), after: .none)
-                coordination.replies.evictionReplies.append((number, .integer(1)))
-                continue
-            }
+            if injected(.evictsLocally), dropOwnCopy(of: victim.key, as: number) { continue }
             submit(.evict(version: victim.version), on: victim.key, as: .eviction(number), replicas)
         }
     }
@@ -93,5 +88,17 @@ extension DataPlane {
         coordination.submit(
             Request(origin: origin, key: key, operation: operation, consistency: consistency),
             &store, &context)
+    }
+}
+
+// MARK: Injected bugs
+
+extension DataPlane {
+    private mutating func dropOwnCopy(of key: ObjectKey, as number: UInt64) -> Bool {
+        guard let handle = store.peek(key), store.isIdle(handle) else { return false }
+        store.purge(handle: handle, &context)
+        context.emit(KeyChange(key: key, events: [.evicted]), after: .none)
+        coordination.replies.evictionReplies.append((number, .integer(1)))
+        return true
     }
 }

@@ -88,8 +88,7 @@ extension Maintenance {
     }
 
     /// Whether anti-entropy may still deliver an older record of one of these keys, which would
-    /// outlive the purge. The round's rest does not rule that out: a replica can get a tombstone
-    /// after it.
+    /// outlive the purge. An exchange on a slow disk can outlast a short rest.
     private func isRepairing(_ tombstones: [PeerTombstone]) -> Bool {
         let ranges = antiEntropy.running.compactMap(\.rangeInFlight) + keyComparisons.rangesInFlight
         return !ranges.isEmpty

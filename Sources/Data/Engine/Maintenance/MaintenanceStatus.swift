@@ -99,10 +99,8 @@ public struct MaintenanceStatus {
     }
 
     /// Those of which that is not so.
-    package func uncompared(sinceNs: UInt64) -> [String] {
-        pairs.all.filter { !$0.isVerified(sinceNs: sinceNs) }.map {
-            "partition \($0.partition) with node \($0.peer)"
-        }
+    package func uncompared(sinceNs: UInt64) -> [(partition: PartitionID, peer: NodeNumber)] {
+        pairs.all.filter { !$0.isVerified(sinceNs: sinceNs) }.map { ($0.partition, $0.peer) }
     }
 
     /// Which partitions keep their tombstones, and why.

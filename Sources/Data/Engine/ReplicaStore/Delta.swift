@@ -49,13 +49,7 @@ struct Delta {
     /// Nil if `own` is too far behind.
     init?(_ patch: ObjectPatch, completedWith own: Object) {
         var own = own
-        if injected(.appliesPatchesOutOfOrder) {
-            for entry in patch.base?.entries ?? InlineFirst() {
-                for counter in 1...entry.counter {
-                    own.note(Dot(actor: entry.actor, counter: counter))
-                }
-            }
-        }
+        if injected(.appliesPatchesOutOfOrder) { own.claimBase(of: patch) }
         guard let completion = patch.completed(with: own) else { return nil }
         head = completion.object
         change = completion.scope.map(ObjectChange.patch) ?? .other

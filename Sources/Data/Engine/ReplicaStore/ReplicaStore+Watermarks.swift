@@ -54,9 +54,7 @@ extension ReplicaStore {
 
     /// The actors of departed members that the object's context can do without.
     static func retirableActors(in object: Object, departed: Set<NodeNumber>) -> [Actor] {
-        if injected(.retiresLiveActors) {
-            return object.context.entries.map(\.actor).filter { departed.contains($0.node) }
-        }
+        if injected(.retiresLiveActors) { return object.allActors(of: departed) }
         return object.idleActors(of: departed)
     }
 }

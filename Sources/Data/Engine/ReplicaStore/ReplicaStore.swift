@@ -150,10 +150,7 @@ struct ReplicaStore: Sendable {
                 (cache[handle].object, precomputed) = write
                 break
             }
-            if injected(.setCoversNothing), case .assign(let value, _, _) = plain {
-                cache[handle].object.write(value, seen: Sighting(), dot: dot, stamp: stamp)
-                break
-            }
+            if injected(.setCoversNothing), cache[handle].object.add(plain, dot, stamp) { break }
             if mayRetire, case let key = cache[handle].key {
                 retirement.apply(to: &cache[handle].object, of: key, &context)
             }
@@ -175,9 +172,7 @@ struct ReplicaStore: Sendable {
             _ = cache[handle].object.merge(object)
             cache[handle].object.note(dot)
         }
-        if injected(.tombstoneDropsContext), !cache[handle].object.hasValue {
-            cache[handle].object = Object()
-        }
+        if injected(.tombstoneDropsContext) { cache[handle].object.forgetIfDeleted() }
         // Replicas get the context unpruned, so that they learn all that the write supersedes.
         let actorsMax = context.settings.contextActorsMax
         let whole = cache.look(handle) {
@@ -274,10 +269,9 @@ struct ReplicaStore: Sendable {
         }
         recentChanges.note(position, batch: batch)
         var counted = new
-        if injected(.treesMissMerges), given != nil { counted = old }
-        if injected(.treesCountTwice), given != nil {
-            trees.note(position, name, from: old, to: new)
-        }
+        let isMerge = given != nil
+        if injected(.treesMissMerges), isMerge { counted = old }
+        if injected(.treesCountTwice), isMerge { trees.note(position, name, from: old, to: new) }
         trees.note(position, name, from: old, to: counted)
         if old != new {
             changes.noteChange(
@@ -307,9 +301,7 @@ struct ReplicaStore: Sendable {
 
     @inline(__always)
     static func digest(of object: borrowing Object, at position: Position) -> KeyMark {
-        if injected(.treesTellExpiry) {
-            return object.digest(at: position, fingerprint: object.fingerprint)
-        }
+        if injected(.treesTellExpiry) { return object.digestWithExpiry(at: position) }
         return object.digest(at: position)
     }
 
@@ -330,11 +322,7 @@ struct ReplicaStore: Sendable {
     private mutating func prune(handle: CacheHandle, _ context: inout ShardContext) {
         let actorsMax = context.settings.contextActorsMax
         guard cache.look(handle, { $0.object.context.actorCount > actorsMax }) else { return }
-        if injected(.prunesLiveActors),
-            let oldest = cache[handle].object.entries.map(\.stamp).min()
-        {
-            cache[handle].object.dropEntries(upTo: oldest)
-        }
+        if injected(.prunesLiveActors) { cache[handle].object.dropOldestEntry() }
         let own = cache[handle].object.context.epochsMs(of: context.settings.node)
         let pruned = cache[handle].object.pruneContext(to: actorsMax)
         // Every actor may still have a live entry.
@@ -413,7 +401,7 @@ struct ReplicaStore: Sendable {
         cache.look(handle) { siblings.note(incoming, into: $0.object, at: $0.key.position) }
         let expiring = context.feed.isOn ? expiringCopy(handle, &context) : nil
         let before = cache.look(handle) { incoming.isPaged || $0.spill != nil ? $0.object : nil }
-        let isChanged = Self.merge(incoming, into: &cache[handle].object, nowMs: context.expiredMs)
+        let isChanged = cache[handle].object.mergeReplica(incoming, nowMs: context.expiredMs)
         if let before, !isChanged || before.isCorrupt || incoming.isCorrupt {
             // An equal result may be on other pages.
             cache[handle].object = before
@@ -435,32 +423,6 @@ struct ReplicaStore: Sendable {
         guard stored.isEmpty, let before else { return nil }
         cache[handle].object = before
         return .overloaded
-    }
-
-    /// Returns whether the object has changed.
-    @inline(__always)
-    private static func merge(_ incoming: Object, into object: inout Object, nowMs: UInt64) -> Bool
-    {
-        if injected(.overwritesInsteadOfMerging) {
-            return exchange(&object, with: incoming) != incoming
-        }
-        if injected(.mergeDropsConcurrentAdds), incoming.needsCollections, incoming.hasValue,
-            let result = object.replaced(by: incoming, nowMs: nowMs)
-        {
-            return exchange(&object, with: result) != result
-        }
-        if injected(.removalBeatsUnseenAdd), incoming.needsCollections, !incoming.hasValue,
-            !object.context.includes(incoming.context)
-        {
-            object.dropEntries(upTo: object.latestStamp)
-        }
-        if injected(.expiresUnseenIncrements) { return object.merge(incoming) }
-        if injected(.lastWriterWins) {
-            guard object.merge(incoming) else { return false }
-            object.dropEntries(upTo: Timestamp(rawValue: object.latestStamp.rawValue &- 1))
-            return true
-        }
-        return object.merge(incoming, nowMs: nowMs)
     }
 
     /// Continues the key under a new actor.
@@ -640,9 +602,7 @@ struct ReplicaStore: Sendable {
         if context.feed.isOn { noticeExpiry(of: handle, &context) }
         guard context.clock.isShared else { return }
         cache[handle].object.expire(nowMs: nowMs)
-        if injected(.expiryDropsEntries) {
-            cache[handle].object.dropEntries(upTo: cache[handle].object.latestStamp)
-        }
+        if injected(.expiryDropsEntries) { cache[handle].object.dropAllEntries() }
         store(handle: handle, &context)
     }
 

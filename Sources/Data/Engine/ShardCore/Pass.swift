@@ -77,10 +77,8 @@ public struct Pass: Sendable {
 
     /// Takes the next effect whose hold is reached.
     public mutating func release() -> ShardEffect? {
-        if injected(.leavesOutOfTurn) {
-            heldForWritten.swapFirst(upTo: writtenBatch)
-            heldForDurable.swapFirst(upTo: durableBatch)
-        }
+        if injected(.leavesOutOfTurn) { heldForWritten.swapFirst(upTo: writtenBatch) }
+        if injected(.leavesOutOfTurn) { heldForDurable.swapFirst(upTo: durableBatch) }
         return heldForWritten.popFirst(upTo: writtenBatch)
             ?? heldForDurable.popFirst(upTo: durableBatch)
     }

@@ -72,9 +72,7 @@ struct ShardBounds: Sendable {
     func index(of key: ObjectKey) -> Int? {
         let database = key.database
         guard !isEmpty, database != .system else { return nil }
-        if injected(.evictsOtherKeys) {
-            return all.firstIndex { key.bytes.starts(with: $0.bound.scope.prefix) }
-        }
+        if injected(.evictsOtherKeys) { return firstIndex(withPrefixOf: key) }
         let own = keyspaces.index(of: key.bytes).flatMap { byKeyspace[$0] }
         guard let index = own ?? byDatabase[database.index] else { return nil }
         guard all[index].bound.evicts else { return index }
@@ -97,5 +95,13 @@ struct RecentUses: Sendable {
     mutating func note(_ position: Position) {
         guard positions.count < Self.countMax, known.insert(position).inserted else { return }
         positions.append(position)
+    }
+}
+
+// MARK: Injected bugs
+
+extension ShardBounds {
+    private func firstIndex(withPrefixOf key: ObjectKey) -> Int? {
+        all.firstIndex { key.bytes.starts(with: $0.bound.scope.prefix) }
     }
 }

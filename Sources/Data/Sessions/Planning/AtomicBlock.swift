@@ -80,10 +80,8 @@ struct AtomicBlock {
             }
         case .session(let id, _):
             addKeyless(id, place, in: database)
-            if injected(.splitsBlocks) {
-                endPart()
-                hasTransaction = false
-            }
+            if injected(.splitsBlocks) { endPart() }
+            if injected(.splitsBlocks) { hasTransaction = false }
             return true
         case .failure(let reply): item = .failure(reply)
         case .key, .plan:

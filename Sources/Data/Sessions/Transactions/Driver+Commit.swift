@@ -152,11 +152,7 @@ extension Driver {
                 // Its record may have reached a replica, which does no harm beside the abort
                 // record.
                 guard replies[0] != .null else { return fail(TransactionStep.lost) }
-                if injected(.forgetsDecisionEarly) {
-                    return desk.batches.send(TransactionDecision.forget([id])) { [self] _ in
-                        write(written, hasDecision: true)
-                    }
-                }
+                if injected(.forgetsDecisionEarly) { return forgetDecisionAndWrite() }
                 return write(written, hasDecision: true)
             }
             let isRefused = writes != nil && error.outcome == .notDone
@@ -234,5 +230,15 @@ extension Driver {
         }
         desk.janitor.recover(id, isOwn: true)
         finish { _ in error }
+    }
+}
+
+// MARK: Injected bugs
+
+extension Driver {
+    private func forgetDecisionAndWrite() {
+        desk.batches.send(TransactionDecision.forget([id])) { [self] _ in
+            write(written, hasDecision: true)
+        }
     }
 }

@@ -6,10 +6,6 @@ public struct JudgeRules: Sendable {
     public var wallStartMs: Int64
     /// Whether commands of one connection on one key take effect in their order.
     public var keepsOrder = true
-    /// Whether a command that was refused has not taken effect.
-    public var trustsRefusals = true
-    /// Whether an acknowledged write covers all that was acknowledged before, whatever clocks say.
-    public var coversAcknowledged = true
     /// Whether what is shown lives as long as its writer said, whatever stands beside it.
     public var followsWinner = true
     /// How many steps a search for an explanation may look at.

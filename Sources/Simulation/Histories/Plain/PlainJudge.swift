@@ -19,7 +19,7 @@ public struct PlainJudge {
 
     /// Why an acknowledged command was not judged at all.
     public enum Excuse: String, Sendable, CaseIterable {
-        case unknownCommand = "a command that the judge does not know"
+        case unknownCommand = "a command that is not modeled"
         case contexts = "commands with contexts on the same key"
         case mixture = "ranges and bits below strict quorums"
     }
@@ -63,7 +63,7 @@ public struct PlainJudge {
             return judgement
         }
         judgeLoosely(acts, &judgement)
-        if rules.coversAcknowledged { judgeStrictly(acts, &judgement) }
+        judgeStrictly(acts, &judgement)
         return judgement
     }
 
@@ -173,11 +173,7 @@ public struct PlainJudge {
 
     private func role(of act: Act) -> Role {
         let record = act.record
-        if record.isRefused {
-            return rules.trustsRefusals || act.isRead || record.calledNs >= damagedNs
-                ? .none : .possible
-        }
-        guard record.calledNs < damagedNs else { return .none }
+        guard !record.isRefused, record.calledNs < damagedNs else { return .none }
         let isKnown = record.isAcknowledged && record.endNs < damagedNs
         if isKnown, act.isStrict { return .required }
         return act.mayHaveWritten ? .possible : .none

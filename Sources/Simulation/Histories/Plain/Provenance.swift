@@ -32,7 +32,7 @@ struct Provenance {
     init(_ rules: JudgeRules, _ acts: [Act]) {
         self.rules = rules
         writes = acts.filter { act in
-            !act.isRead && (act.mayHaveWritten || act.record.isRefused && !rules.trustsRefusals)
+            !act.isRead && act.mayHaveWritten
         }
         touchesDeadlines = writes.contains(where: \.touchesDeadline)
         var uses: [Use] = []
@@ -81,7 +81,7 @@ struct Provenance {
     private func checkLiteral(_ value: [UInt8], _ act: Act, isWinner: Bool) -> Finding {
         let sources = writers(before: act).filter { $0.command.literal == value }
         guard !sources.isEmpty else {
-            return .unexplained(.invented, "nobody had written that, or it was refused")
+            return .unexplained(.invented, "that was never written, or was refused")
         }
         guard isWinner, rules.followsWinner, !touchesDeadlines else { return .explained }
         let isAlive = sources.contains { source in
@@ -106,7 +106,7 @@ struct Provenance {
                 != nil
         }
         return isSomebodys
-            ? .explained : .unexplained(.invented, "nobody had set that deadline")
+            ? .explained : .unexplained(.invented, "that expiry time was never set")
     }
 
     // MARK: Counters
@@ -116,7 +116,7 @@ struct Provenance {
         let literals = earlier.compactMap(\.command.literal)
         guard let count = Decimal(value) else {
             return literals.contains(value)
-                ? .explained : .unexplained(.invented, "nobody had written that")
+                ? .explained : .unexplained(.invented, "that was never written")
         }
         let amounts = earlier.compactMap(\.command.amount)
         let bases = [Decimal.zero] + literals.compactMap { Decimal($0) }

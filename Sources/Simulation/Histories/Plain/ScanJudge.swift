@@ -62,7 +62,6 @@ public struct ScanJudge {
         }
         let makers = acts.filter(\.mayMake)
         guard !makers.isEmpty else { return .absent }
-        guard rules.coversAcknowledged else { return .unknown }
         let known = acts.filter { act in
             act.isStrict && act.hasWritten && act.record.endNs < scan.calledNs
                 && act.record.w + scan.replicas > act.record.numbers.n

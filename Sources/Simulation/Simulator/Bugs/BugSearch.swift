@@ -11,12 +11,13 @@ public struct BugSearch: Sendable {
     }
 
     /// Without the bugs that have a directed test.
-    public static let all = InjectedBug.allCases.map { BugSearch(bug: $0, row: $0.row) }.filter {
-        $0.row.test == nil
-    }
+    public static let all = InjectedBug.allCases.map { BugSearch($0) }.filter { $0.row.test == nil }
 
     private let bug: InjectedBug
     private var row: InjectedBug.Row
+    private var seedOffset: UInt64 = 0
+
+    private init(_ bug: InjectedBug) { (self.bug, row) = (bug, bug.row) }
 
     public var name: String { "\(bug)" }
     public var summary: String { row.summary }
@@ -38,6 +39,8 @@ public struct BugSearch: Sendable {
         (search.row.spec, search.row.kinds, search.row.seedsMax) = (
             spec, RunKind.allCases, seedsMax
         )
+        // Each bug gets its own runs, so that one lucky seed does not decide the result.
+        search.seedOffset = UInt64(InjectedBug.allCases.prefix { $0 != bug }.count * seedsMax)
         return search
     }
 
@@ -54,7 +57,7 @@ public struct BugSearch: Sendable {
             return Catch(seed: knownSeed, seeds: 1, finding: finding)
         }
         let kinds = kind.map { [$0] } ?? row.kinds
-        let seeds = sequence(first: firstSeed) { $0 &+ 1 }.lazy.filter {
+        let seeds = sequence(first: firstSeed &+ seedOffset) { $0 &+ 1 }.lazy.filter {
             kinds.contains(RunKind(of: $0))
         }
         for (count, seed) in zip(1...seedsMax, seeds) {

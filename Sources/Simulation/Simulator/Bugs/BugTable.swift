@@ -25,7 +25,7 @@ extension InjectedBug {
         ) {
             (self.summary, self.rules, seedsMax, self.kinds) = (summary, rules, seeds, kinds)
             (spec.needs, spec.faults, spec.features) = (needs, faults, features)
-            (spec.isBugSearch, spec.isLong) = (true, true)
+            spec.isBugSearch = true
         }
     }
 
@@ -33,13 +33,13 @@ extension InjectedBug {
         switch self {
         case .skipsTrustHorizon:
             Row(
-                "a node reuses an actor whose dots it may have forgotten", [.noDotTwice], seeds: 300
+                "a node reuses an actor whose dots it may have forgotten", [.uniqueDots], seeds: 300
             )
-        case .reusesDot: Row("a write reuses the previous write's dot", [.noDotTwice], seeds: 30)
+        case .reusesDot: Row("a write reuses the previous write's dot", [.uniqueDots], seeds: 30)
         case .lastWriterWins:
             Row(
                 "a merge keeps only the value with the latest timestamp",
-                [.readsExplained, .laterWins], seeds: 30)
+                [.readsExplained, .causalOrder], seeds: 30)
         case .overwritesInsteadOfMerging:
             Row(
                 "a replica overwrites its object instead of merging",
@@ -73,20 +73,18 @@ extension InjectedBug {
         // A hint is one of the w copies of a write.
         case .dropsHintsEarly:
             Row(
-                "a hint is deleted when it is sent, not when it is acknowledged",
-                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 200)
+                "a hint is deleted when it is sent, not when it is acknowledged", .hints, seeds: 200
+            )
         case .dropsChangedHints:
             Row(
-                "delivery deletes a hint that has changed since it was sent",
-                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 5000, needs: [.noTrees])
+                "delivery deletes a hint that has changed since it was sent", .hints, seeds: 5000,
+                needs: [.noTrees])
         case .forgetsHintsAtStart:
             Row("a node ignores its stored hints at startup", [.hintsDelivered], seeds: 100)
         case .countsRefusals:
             Row("a refused write counts as an acknowledgement", [.acknowledgements], seeds: 100)
         case .readsBelowQuorum:
-            Row(
-                "a read succeeds with r - 1 replicas and pr - 1 primaries",
-                [.monotonicReads, .plainCommands], seeds: 200)
+            Row("a read succeeds with r - 1 replicas and pr - 1 primaries", .reads, seeds: 200)
         case .tombstoneDropsContext:
             Row(
                 "a tombstone loses the key's causal context", [.removedStaysRemoved, .nothingLost],
@@ -94,51 +92,48 @@ extension InjectedBug {
         case .putIgnoresContext:
             Row(
                 "DPUT supersedes nothing, whatever its context",
-                [.laterWins, .removedStaysRemoved, .readsExplained], seeds: 30)
+                [.causalOrder, .removedStaysRemoved, .readsExplained], seeds: 30)
         case .putCoversUnseen:
             Row(
                 "DPUT supersedes everything that the coordinator has, whatever its context",
-                [.readsExplained, .laterWins], seeds: 50)
+                [.readsExplained, .causalOrder], seeds: 50)
         case .expiryDropsEntries:
             Row(
                 "expiry drops entries with their dots, so nothing can restore them",
-                [.readsExplained, .laterWins], seeds: 100)
+                [.readsExplained, .causalOrder], seeds: 100)
         case .skipsReadRepair:
             Row("read repair is skipped", [.replicasEqual], seeds: 400, needs: [.noTrees])
         case .repairsAfterAnswer:
             Row(
-                "a quorum read replies before a quorum holds its result",
-                [.monotonicReads, .plainCommands], seeds: 15_000, needs: [.quorums],
-                faults: [.isolationAfterRead])
+                "a quorum read replies before a quorum holds its result", .reads, seeds: 15_000,
+                in: [.data], needs: [.focus, .noTrees, .quorums], faults: [.isolationAfterRead])
         case .takesCorruptForAbsent:
             Row(
                 "a corrupt record is treated as absent",
-                [.monotonicReads, .plainCommands, .nothingLost, .noDotTwice], seeds: 2000,
+                [.monotonicReads, .plainCommands, .nothingLost, .uniqueDots], seeds: 2000,
                 in: [.data], needs: [.focus, .quorums, .smallCache, .noTrees],
                 faults: [.corruption, .loss, .cut])
         case .forwardsTwice:
             Row(
                 "a non-idempotent command that may have run is forwarded to the next replica",
-                [.begunOnceInTime, .countersExact], seeds: 300)
+                [.forwardedOnce, .countersExact], seeds: 300)
         case .forwardsOutOfOrder:
-            Row(
-                "forwarding ignores a connection's order of commands on a key",
-                [.plainCommands, .inTheirOrder], seeds: 1000)
+            Row("forwarding ignores a connection's order of commands on a key", .order, seeds: 1000)
         case .beginsLate:
             Row(
-                "a forwarded command starts after its timeout", [.begunOnceInTime, .countersExact],
+                "a forwarded command starts after its timeout", [.forwardedOnce, .countersExact],
                 seeds: 1000)
         case .takesTwice:
             Row(
-                "a duplicated forwarded command runs twice", [.begunOnceInTime, .countersExact],
+                "a duplicated forwarded command runs twice", [.forwardedOnce, .countersExact],
                 seeds: 300, in: [.data], needs: [.focus, .spareNodes], faults: [.duplication])
         case .ignoresEpochFence:
             Row(
-                "a replica accepts requests from outside its epoch fence", [.fencesHold], seeds: 300
-            )
+                "a replica accepts requests from outside its epoch fence", [.fencesHold],
+                seeds: 300, needs: [.emptyCluster])
         case .standInGoesOn:
             Row(
-                "a coordinating fallback reuses the actor that it finds in hints", [.noDotTwice],
+                "a coordinating fallback reuses the actor that it finds in hints", [.uniqueDots],
                 seeds: 4000, in: [.data], needs: [.focus, .fallbacks], faults: [.isolation])
         case .standInCountsEarly:
             Row(
@@ -147,14 +142,13 @@ extension InjectedBug {
         // A reused dot hides a write, or leaves replicas with different values under one dot.
         case .continuesLife:
             Row(
-                "a node reuses its actors on a restored disk",
-                [.noDotTwice, .nothingLost, .removedStaysRemoved, .replicasEqual], seeds: 5000,
-                in: [.data], needs: [.focus], faults: [.diskPutBack, .isolation])
+                "a node reuses its actors on a restored disk", .dots, seeds: 5000, in: [.data],
+                needs: [.focus], faults: [.diskPutBack, .isolation])
         case .ignoresKeyspaceW: Row("a keyspace's w is ignored", [.acknowledgements], seeds: 30)
         case .ignoresPw: Row("writes ignore pw", [.acknowledgements], seeds: 100)
         case .ignoresPr:
             Row(
-                "reads ignore pr", [.monotonicReads, .plainCommands], seeds: 2000, in: [.data],
+                "reads ignore pr", .reads, seeds: 2000, in: [.data],
                 needs: [.focus, .spareNodes, .primaryQuorums, .noTrees], faults: [.cut, .split])
         case .sharesExclusiveLocks:
             Row(
@@ -186,48 +180,43 @@ extension InjectedBug {
                 needs: [.races], features: [.waiters])
         case .leaverKeepsTurn:
             Row(
-                "a waiter that leaves with its turn wakes no other", [.waitersServed],
-                seeds: 100, needs: [.races], features: [.waiters])
+                "a waiter that leaves with its turn wakes no other", [.waitersServed], seeds: 100,
+                needs: [.races], features: [.waiters])
         case .waitsAtFormerHome:
             Row(
                 "a waiter learns of its key's new home only at its next renewal", [.waitersServed],
                 seeds: 300, needs: [.races], features: [.waiters])
         case .getAsksNobody:
-            Row(
-                "GET reads only the coordinator's copy", [.plainCommands, .inTheirOrder],
-                seeds: 1000, needs: [.quorums])
+            Row("GET reads only the coordinator's copy", .order, seeds: 1000, needs: [.quorums])
         case .deleteAsksNobody:
             Row(
-                "DEL and GETDEL read only the coordinator's copy", [.plainCommands, .inTheirOrder],
-                seeds: 1000, needs: [.quorums])
+                "DEL and GETDEL read only the coordinator's copy", .order, seeds: 1000,
+                needs: [.quorums])
         case .conditionAsksNobody:
             Row(
-                "a conditional SET or GETSET reads only the coordinator's copy",
-                [.plainCommands, .inTheirOrder], seeds: 1000, needs: [.quorums])
+                "a conditional SET or GETSET reads only the coordinator's copy", .order,
+                seeds: 1000, needs: [.quorums])
         case .deadlineAsksNobody:
             Row(
-                "EXPIRE, PERSIST and GETEX read only the coordinator's copy",
-                [.plainCommands, .inTheirOrder], seeds: 2000, in: [.data],
-                needs: [.focus, .quorums, .noTrees], faults: [.loss, .cut])
+                "EXPIRE, PERSIST and GETEX read only the coordinator's copy", .order, seeds: 2000,
+                in: [.data], needs: [.focus, .quorums, .noTrees], faults: [.loss, .cut])
         case .changeAsksNobody:
             Row(
-                "APPEND, SETRANGE and the bit commands read only the coordinator's copy",
-                [.plainCommands, .inTheirOrder], seeds: 1000, needs: [.quorums])
+                "APPEND, SETRANGE and the bit commands read only the coordinator's copy", .order,
+                seeds: 1000, needs: [.quorums])
         case .repliesBeforeSync:
             Row(
-                "a read returns data that is not durable yet", [.monotonicReads, .plainCommands],
-                seeds: 5000, in: [.flushes], needs: [.oneReplica, .durability],
-                faults: [.blackoutAfterRead])
+                "a read returns data that is not durable yet", .reads, seeds: 5000, in: [.flushes],
+                needs: [.oneReplica, .durability], faults: [.blackoutAfterRead])
         case .checksBeforeSync:
             Row(
-                "a replica answers a read with data that is not durable yet",
-                [.monotonicReads, .plainCommands], seeds: 5000, in: [.flushes],
-                needs: [.focus, .quorums, .durability], faults: [.blackoutAfterRead, .slowDisk])
+                "a replica answers a read with data that is not durable yet", .reads, seeds: 5000,
+                in: [.flushes], needs: [.focus, .quorums, .durability],
+                faults: [.blackoutAfterRead, .slowDisk])
         case .handsOverBeforeStoring:
             Row(
-                "a chunk of hints is acknowledged before it is written",
-                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 2000, in: [.data],
-                needs: [.focus, .noTrees, .spareNodes, .oneReplica, .durability],
+                "a chunk of hints is acknowledged before it is written", .hints, seeds: 2000,
+                in: [.data], needs: [.focus, .noTrees, .spareNodes, .oneReplica, .durability],
                 faults: [.isolation, .slowDisk, .powerLoss])
         case .hintsBeforeStoring:
             Row(
@@ -235,17 +224,15 @@ extension InjectedBug {
                 seeds: 300, needs: [.noTrees])
         case .readsShowUnderWay:
             Row(
-                "a read returns a concurrent write that no other replica has yet",
-                [.monotonicReads, .plainCommands], seeds: 5000, in: [.pipelines],
-                needs: [.focus, .quorums, .contests], faults: [.isolationAfterRead])
+                "a read returns a concurrent write that no other replica has yet", .reads,
+                seeds: 5000, in: [.pipelines], needs: [.focus, .quorums, .contests],
+                faults: [.isolationAfterRead])
         case .countsOwnEarly:
             Row(
                 "a coordinator counts its own copy before it is written", [.acknowledgements],
                 seeds: 100)
         case .answersLateReads:
-            Row(
-                "a read that times out returns the responses that it has",
-                [.monotonicReads, .plainCommands], seeds: 1000)
+            Row("a read that times out returns the responses that it has", .reads, seeds: 1000)
         case .acknowledgesAtDeadline:
             Row("a write that times out is acknowledged", [.acknowledgements], seeds: 100)
         // The pruned value is an acknowledged write that its replicas no longer hold.
@@ -256,11 +243,9 @@ extension InjectedBug {
         case .overtakesWaiting:
             Row(
                 "a local command overtakes commands of its connection that wait for replicas",
-                [.plainCommands, .inTheirOrder], seeds: 1000)
+                .order, seeds: 1000)
         case .readsOvertakeWrites:
-            Row(
-                "a read overtakes a write of its connection", [.plainCommands, .inTheirOrder],
-                seeds: 1000)
+            Row("a read overtakes a write of its connection", .order, seeds: 1000)
         case .flushKeepsMemory:
             Row("a flush does not empty the cache", [.flushedStaysGone], seeds: 300, in: [.flushes])
         case .keepsNothingAtDeadline:
@@ -273,23 +258,23 @@ extension InjectedBug {
                 [.hintsDelivered], seeds: 300)
         case .dropsRefusedHints:
             Row(
-                "hints that the target refused are deleted as if delivered",
-                [.hintsDelivered, .acknowledgements, .nothingLost], seeds: 1000, needs: [.noTrees])
+                "hints that the target refused are deleted as if delivered", .hints, seeds: 1000,
+                in: [.data], needs: [.focus, .noTrees, .smallCache],
+                faults: [.isolation, .slowDisk, .nearlyFull])
         case .setCoversNothing:
             Row(
                 "SET does not supersede the siblings that its coordinator has",
-                [.laterWins, .removedStaysRemoved, .readsExplained], seeds: 30)
+                [.causalOrder, .removedStaysRemoved, .readsExplained], seeds: 30)
         case .standInGuesses:
             Row(
-                "a fallback without hints for a key reports it as absent", [.nobodyGuesses],
-                seeds: 2000)
+                "a fallback without hints for a key reports it as absent", [.fallbackReads],
+                seeds: 300, in: [.data], needs: [.focus, .spareNodes, .oneReplica], faults: [.crash]
+            )
         case .evictsUnwritten:
-            Row(
-                "the cache evicts entries that are not written yet",
-                [.noDotTwice, .nothingLost, .removedStaysRemoved, .replicasEqual], seeds: 300)
+            Row("the cache evicts entries that are not written yet", .dots, seeds: 300)
         case .standInReusesActors:
             Row(
-                "a fallback reuses actors of earlier incarnations", [.noDotTwice], seeds: 300,
+                "a fallback reuses actors of earlier incarnations", [.uniqueDots], seeds: 300,
                 in: [.data], needs: [.focus, .fallbacks], faults: [.isolation, .split, .crash])
         case .ignoresUncovered:
             Row(
@@ -320,42 +305,37 @@ extension InjectedBug {
         case .trustsOwnClock:
             Row(
                 "a node with a wrong clock keeps coordinating by that clock", [.clocksAgree],
-                seeds: 100)
+                seeds: 100, needs: [.focus], faults: [.clockJump])
         case .healsFromOne:
             Row(
-                "a corrupt record is repaired from the first response alone",
-                [.monotonicReads, .plainCommands], seeds: 5000, in: [.data],
-                needs: [.focus, .quorums, .smallCache, .noTrees],
+                "a corrupt record is repaired from the first response alone", .reads, seeds: 5000,
+                in: [.data], needs: [.focus, .quorums, .smallCache, .noTrees],
                 faults: [.corruption, .loss, .cut])
         case .healsUnderOldActor:
             Row(
-                "a node reuses its actor on a repaired record",
-                [.noDotTwice, .nothingLost, .removedStaysRemoved, .replicasEqual], seeds: 5000,
+                "a node reuses its actor on a repaired record", .dots, seeds: 5000,
                 faults: [.corruption])
         case .servesUnconfirmed:
             Row(
                 "a node that was away serves without confirming its topology", [.flushedStaysGone],
-                seeds: 5000, in: [.flushes], needs: [.focus, .fallbacks, .longRun, .missedFlushes],
-                faults: [.crash])
+                seeds: 1000, in: [.data], needs: [.focus, .emptyCluster])
         case .takesCutForForgotten:
             Row(
-                "a pruned actor is mistaken for lost writes", [.doubtsHaveReasons], seeds: 5000,
+                "a pruned actor is mistaken for lost writes", [.actorChanges], seeds: 5000,
                 in: [.data], needs: [.focus, .fullContexts, .fallbacks],
                 faults: [.isolation, .stop])
         case .looksWhereWritten:
             Row(
                 "a member is dialled only at its address in the topology",
-                [.everybodyIsSeen, .everythingWorksAgain], seeds: 300)
+                [.allReachable, .availability], seeds: 300)
         case .overtakesInTurns:
             Row(
-                "a command overtakes postponed commands of its client on the same key",
-                [.plainCommands, .inTheirOrder], seeds: 1000, in: [.pipelines],
-                needs: [.shortPasses])
+                "a command overtakes postponed commands of its client on the same key", .order,
+                seeds: 1000, in: [.pipelines], needs: [.shortPasses])
         case .loadsChangeOrder:
             Row(
-                "waiters that need a second load queue behind later ones",
-                [.plainCommands, .inTheirOrder], seeds: 5000, in: [.pipelines],
-                needs: [.shortPasses])
+                "waiters that need a second load queue behind later ones", .order, seeds: 5000,
+                in: [.pipelines], needs: [.shortPasses])
         case .forgetsLateBatches:
             Row(
                 "effects are released while their batch is still being written",
@@ -366,34 +346,30 @@ extension InjectedBug {
                 needs: [.durability])
         case .leavesOutOfTurn:
             Row(
-                "two effects that waited for a batch are released in reverse order", [.inTheirTurn],
+                "two effects that waited for a batch are released in reverse order", [.effectOrder],
                 seeds: 100)
         case .keepsOldReplicas:
             Row(
-                "a request keeps its replica set after its key has moved", [.fencesHold], seeds: 500
-            )
+                "a request keeps its replica set after its key has moved", [.fencesHold],
+                seeds: 500, needs: [.focus, .emptyCluster], faults: [.delay])
         case .takesOldStage:
             Row(
                 "a replica accepts requests from an earlier stage of its partition's move",
-                [.fencesHold], seeds: 300)
-        case .treesMissMerges:
-            Row("merges do not update the Merkle tree", [.treesMatchData, .equalRoots], seeds: 100)
-        case .treesCountTwice:
-            Row("merges update the Merkle tree twice", [.treesMatchData, .equalRoots], seeds: 100)
+                [.fencesHold], seeds: 300, needs: [.focus, .emptyCluster], faults: [.delay])
+        case .treesMissMerges: Row("merges do not update the Merkle tree", .trees, seeds: 100)
+        case .treesCountTwice: Row("merges update the Merkle tree twice", .trees, seeds: 100)
         case .finerTreesMissStores:
             Row(
-                "a refined tree misses writes made during the refinement",
-                [.treesMatchData, .equalRoots], seeds: 3000, in: [.data],
-                needs: [.focus, .finerTrees], faults: [.slowDisk])
-        case .treesComeLate:
-            Row(
-                "the tree log lags one batch behind the data", [.treesMatchData, .equalRoots],
-                seeds: 300)
+                "a refined tree misses writes made during the refinement", .trees, seeds: 3000,
+                in: [.data], needs: [.focus, .finerTrees], faults: [.slowDisk])
+        case .treesComeLate: Row("the tree log lags one batch behind the data", .trees, seeds: 300)
         case .mergesThePast:
             Row(
                 "a restored node serves values that others have purged", [.purgedStaysGone],
                 seeds: 5000, in: [.data], needs: [.focus, .quickPurges, .lull],
                 faults: [.diskPutBack])
+        case .restsBeforeComparing:
+            Row("a purge round rests while a replica still has the value", test: "PurgeRoundTests")
         case .trustsBeingAlone:
             Row(
                 "a restored node whose topology has no other member serves at once",
@@ -406,7 +382,7 @@ extension InjectedBug {
             Row(
                 "a replica that is late with its purge watermark is never asked again",
                 test: "RollbackTests")
-        case .takesUnreadableForKept:
+        case .keepsUnreadable:
             Row(
                 "a key that the lead replica cannot read counts as not purged",
                 test: "RollbackTests")
@@ -424,17 +400,15 @@ extension InjectedBug {
         case .purgesByMajority:
             Row(
                 "tombstones are purged although one replica lacks them", [.purgedStaysGone],
-                seeds: 2000, in: [.data], needs: [.focus, .purges],
+                seeds: 2000, in: [.data], needs: [.focus, .quickPurges],
                 faults: [.isolation, .oneWayCut])
         // The new write takes a dot that was purged.
         case .purgeReusesActors:
             Row(
-                "a node reuses a key's actor after a purge", [.noDotTwice, .purgedStaysGone],
-                seeds: 1000, in: [.data], needs: [.focus, .purges], faults: [.delay])
+                "a node reuses a key's actor after a purge", [.uniqueDots, .purgedStaysGone],
+                seeds: 1000, in: [.data], needs: [.focus, .quickPurges, .renewals, .lull])
         case .treesOutlivePurge:
-            Row(
-                "a purge does not update the trees", [.treesMatchData, .equalRoots], seeds: 300,
-                needs: [.purges])
+            Row("a purge does not update the trees", .trees, seeds: 300, needs: [.purges])
         case .watermarkFollowsClock:
             Row(
                 "the purge watermark ignores a flush's timestamps",
@@ -445,25 +419,21 @@ extension InjectedBug {
                 seeds: 300, in: [.data], needs: [.purges, .quorums, .renewals])
         case .mergeDropsConcurrentAdds:
             Row(
-                "a merge of concurrent collections keeps the elements of one side only",
-                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
+                "a merge of concurrent collections keeps the elements of one side only", .merges,
                 seeds: 30, in: [.data], needs: [.collections, .quorums])
         // A second replica would refuse the read for its intent.
         case .readsPassTransactions:
             Row(
-                "reads do not wait for a transaction on their key",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                "reads do not wait for a transaction on their key", .isolation, seeds: 300,
                 needs: [.races, .spareNodes, .oneReplica], features: [.transfers])
         case .transactionsAlwaysWait:
             Row(
-                "a transaction waits for its keys in any order",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 30,
+                "a transaction waits for its keys in any order", .isolation, seeds: 30,
                 needs: [.races], features: [.transfers])
         case .dropsLocksOfLostDrivers:
             Row(
                 "a failed coordinator's locks are dropped without recovering its transaction",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
-                needs: [.races], features: [.transfers])
+                .isolation, seeds: 300, needs: [.races], features: [.transfers])
         case .dropsIntents:
             Row(
                 "an intent whose lock has gone is dropped without asking for the decision",
@@ -482,52 +452,43 @@ extension InjectedBug {
         case .readsYoungValues:
             Row(
                 "a read without locks accepts a value that was written after the read began",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
-                needs: [.races], features: [.strings])
+                .isolation, seeds: 300, needs: [.races], features: [.strings])
         case .reordersGroups:
             Row(
-                "a transaction of a group uses a key after a later one has",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                "a transaction of a group uses a key after a later one has", .isolation, seeds: 300,
                 needs: [.races], features: [.transfers])
         case .ignoresOtherArbiters:
             Row(
-                "a new arbiter grants a transaction's key again",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
+                "a new arbiter grants a transaction's key again", .isolation, seeds: 300,
                 needs: [.races], features: [.transfers])
         case .trustsUnreadableArbiter:
             Row(
                 "a lock's holder misses the last write if the arbiter's copy is unreadable",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
-                needs: [.races], features: [.registers, .queues])
+                .isolation, seeds: 300, needs: [.races], features: [.registers, .queues])
         case .keepsNumbersAcrossRegions:
             Row(
                 "numeric quorums of a global key are not raised, so that they need not overlap",
-                [.acknowledgements, .regionsSeeWrites], seeds: 30, in: [.data],
-                needs: [.focus, .regions])
+                .regions, seeds: 30, in: [.data], needs: [.focus, .regions])
         case .choosesScopeByNode:
             Row(
-                "the nodes of all regions but the first take global keys for local ones",
-                [.acknowledgements, .regionsSeeWrites], seeds: 30, in: [.data],
-                needs: [.focus, .regions])
+                "the nodes of all regions but the first take global keys for local ones", .regions,
+                seeds: 30, in: [.data], needs: [.focus, .regions])
         case .countsRemoteHints:
             Row(
-                "the hint for a remote replica counts towards the local quorum",
-                [.acknowledgements, .regionsSeeWrites], seeds: 100, in: [.data],
-                needs: [.focus, .regions])
+                "the hint for a remote replica counts towards the local quorum", .regions,
+                seeds: 100, in: [.data], needs: [.focus, .regions])
         case .changesScopeAtOnce:
             Row(
-                "keys change their scope without stages", [.acknowledgements, .regionsSeeWrites],
-                seeds: 300, in: [.data], needs: [.focus, .regions])
+                "keys change their scope without stages", .regions, seeds: 300, in: [.data],
+                needs: [.focus, .regions])
         case .answersEachLocally:
             Row(
-                "w=EACH waits only for the coordinator's region",
-                [.acknowledgements, .regionsSeeWrites], seeds: 100, in: [.data],
+                "w=EACH waits only for the coordinator's region", .regions, seeds: 100, in: [.data],
                 needs: [.focus, .regions])
         case .skipsRegionsIfUnchanged:
             Row(
-                "a w=EACH command that changes nothing does not wait for other regions",
-                [.acknowledgements, .regionsSeeWrites], seeds: 100, in: [.data],
-                needs: [.focus, .regions])
+                "a w=EACH command that changes nothing does not wait for other regions", .regions,
+                seeds: 100, in: [.data], needs: [.focus, .regions])
         case .decidesInOwnRegion:
             Row(
                 "a transaction's decision is looked up in the region of the node that asks",
@@ -540,13 +501,11 @@ extension InjectedBug {
         case .reroutesSteps:
             Row(
                 "a transaction's steps go to another primary than the one that has its branch",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 100,
-                needs: [.races], features: [.transfers])
+                .isolation, seeds: 100, needs: [.races], features: [.transfers])
         case .queuesStepsBehindWaiters:
             Row(
                 "a transaction's commit is queued behind a command that waits for its lock",
-                [.transactionsAtomic, .strictlySerializable, .locksInTime], seeds: 300,
-                needs: [.races], features: [.transfers])
+                .isolation, seeds: 300, needs: [.races], features: [.transfers])
         // A late write to a register can pass for one with an unknown outcome.
         case .appliesUncommitted:
             Row(
@@ -594,8 +553,7 @@ extension InjectedBug {
                 test: "LogFailoverTests")
         case .appliesPatchesOutOfOrder:
             Row(
-                "a replica completes a patch although it lacks the writes before it",
-                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
+                "a replica completes a patch although it lacks the writes before it", .merges,
                 seeds: 100, in: [.data], needs: [.collections, .quorums])
         // The pages no longer match their outline.
         case .keepsRemovedCells:
@@ -609,47 +567,36 @@ extension InjectedBug {
                 needs: [.focus, .collections, .quorums, .lateSyncs, .longRun], faults: [.blackout])
         case .removalBeatsUnseenAdd:
             Row(
-                "a collection's tombstone removes elements that it has not seen",
-                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
+                "a collection's tombstone removes elements that it has not seen", .merges,
                 seeds: 300, in: [.data], needs: [.collections, .fallbacks], faults: [.isolation])
         case .purgesLiveCollections:
             Row(
-                "a live collection is taken for a tombstone, and purged",
-                [.hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge],
-                seeds: 100, in: [.data], needs: [.collections, .purges])
+                "a live collection is taken for a tombstone, and purged", .merges, seeds: 100,
+                in: [.data], needs: [.collections, .purges])
         case .treesOutliveFlush:
-            Row(
-                "a flush does not reset the trees", [.treesMatchData, .equalRoots], seeds: 300,
-                in: [.flushes])
+            Row("a flush does not reset the trees", .trees, seeds: 300, in: [.flushes])
         case .countsOverStores:
-            Row(
-                "a recount misses concurrent writes", [.treesMatchData, .equalRoots], seeds: 5000,
-                faults: [.corruption])
+            Row("a recount misses concurrent writes", .trees, seeds: 5000, faults: [.corruption])
         case .trustsTreesOfDamage:
             Row(
-                "repairing a corrupt record does not invalidate its tree",
-                [.treesMatchData, .equalRoots], seeds: 1000, in: [.data],
-                needs: [.focus, .smallCache], faults: [.corruption])
+                "repairing a corrupt record does not invalidate its tree", .trees, seeds: 1000,
+                in: [.data], needs: [.focus, .smallCache], faults: [.corruption])
         case .stopsAtDamage:
             Row(
-                "a scan stops at a corrupt block, so its range is never compared",
-                [.replicasHealUnread, .replicasCompare], seeds: 1000, faults: [.corruption])
+                "a scan stops at a corrupt block, so its range is never compared", .repair,
+                seeds: 1000, faults: [.corruption])
         case .comparesNothing:
-            Row(
-                "anti-entropy treats differing replicas as equal",
-                [.replicasHealUnread, .replicasCompare], seeds: 300)
+            Row("anti-entropy treats differing replicas as equal", .repair, seeds: 300)
         case .wantsNothingNew:
             Row(
-                "anti-entropy sends the keys that a replica has, not those that it lacks",
-                [.replicasHealUnread, .replicasCompare], seeds: 300)
+                "anti-entropy sends the keys that a replica has, not those that it lacks", .repair,
+                seeds: 300)
         case .treesTellExpiry:
-            Row(
-                "dropping an expired payload changes the key's digest",
-                [.treesMatchData, .equalRoots], seeds: 300)
+            Row("dropping an expired payload changes the key's digest", .trees, seeds: 300)
         case .trustsGuesses:
             Row(
                 "anti-entropy never sends a key to the replica that is guessed to be behind",
-                [.replicasHealUnread, .replicasCompare, .repairsBounded], seeds: 1000)
+                [.repairConverges, .repairFinishes, .repairsBounded], seeds: 1000)
         case .writesToFormerOnly:
             Row(
                 "during a move, a write needs a quorum of the old replicas only",
@@ -663,7 +610,7 @@ extension InjectedBug {
         case .believesNewcomers:
             Row(
                 "a joining replica reports a complete partition without verifying it",
-                [.stagesWait], seeds: 300, in: [.moves], needs: [.noStreaming])
+                [.moveStages], seeds: 300, in: [.moves], needs: [.noStreaming])
         case .dropsWhileRead:
             Row(
                 "a leaving replica drops a partition that others may still read there",
@@ -671,29 +618,29 @@ extension InjectedBug {
                 in: [.moves], needs: [.focus, .spareNodes, .quorums], faults: [.delay])
         case .keepsWhatIsGiven:
             Row(
-                "a replica keeps a partition that has moved away", [.givenUpIsGone], seeds: 100,
+                "a replica keeps a partition that has moved away", [.cleanup], seeds: 100,
                 in: [.moves])
         case .repairsTheSame:
             Row("anti-entropy sends keys that are already equal", [.repairsBounded], seeds: 100)
         case .retiresLiveActors:
             Row(
                 "retiring a departed member's actor drops its live values",
-                [.nothingLost, .countersExact, .laterWins], seeds: 300, in: [.moves],
-                needs: [.purges])
+                [.nothingLost, .countersExact, .causalOrder], seeds: 1000, in: [.moves],
+                needs: [.focus, .spareNodes, .quickPurges])
         case .countsMissMerges:
             Row("merges do not update the key count", [.keysCounted], seeds: 100)
         case .skipsDrain:
             Row(
-                "a move advances while requests from an earlier stage are in flight", [.stagesWait],
+                "a move advances while requests from an earlier stage are in flight", [.moveStages],
                 seeds: 1000, in: [.moves], needs: [.quorums, .longTimeouts], faults: [.loss])
         case .verifiesWithOne:
             Row(
-                "a joining replica verifies against only one other", [.stagesWait], seeds: 3000,
+                "a joining replica verifies against only one other", [.moveStages], seeds: 3000,
                 in: [.moves], needs: [.noStreaming])
         // The new replica lacks data, so it either is read too early or never passes verification.
         case .movesNoTombstones:
             Row(
-                "a joining replica is sent no tombstones", [.stagesWait, .movesEnd], seeds: 300,
+                "a joining replica is sent no tombstones", [.moveStages, .movesEnd], seeds: 300,
                 in: [.moves], needs: [.noStreaming])
         case .countsOverUnion:
             Row(
@@ -709,8 +656,8 @@ extension InjectedBug {
                 seeds: 1000, in: [.moves])
         case .splitMixesTrees:
             Row(
-                "the parts of a split partition get each other's leaves",
-                [.treesMatchData, .equalRoots], seeds: 100, in: [.moves])
+                "the parts of a split partition get each other's leaves", .trees, seeds: 100,
+                in: [.moves])
         case .purgesWhileSeeding:
             Row(
                 "tombstones are purged while the partition is being streamed", [.purgedStaysGone],
@@ -718,16 +665,16 @@ extension InjectedBug {
                 faults: [.slowDisk])
         case .seedsWithoutTree:
             Row(
-                "streamed records are missing from the receiver's tree",
-                [.treesMatchData, .equalRoots], seeds: 100, in: [.moves], needs: [.streaming])
+                "streamed records are missing from the receiver's tree", .trees, seeds: 100,
+                in: [.moves], needs: [.streaming])
         case .shedsNothing:
             Row(
-                "a replica keeps surplus keys after their keyspace's n is lowered",
-                [.givenUpIsGone], seeds: 100, in: [.moves], needs: [.tiers])
+                "a replica keeps surplus keys after their keyspace's n is lowered", [.cleanup],
+                seeds: 100, in: [.moves], needs: [.tiers])
         case .sharesMissStores:
             Row(
-                "writes update only the trees of all keys, not the per-share trees",
-                [.treesMatchData, .equalRoots], seeds: 100, in: [.moves], needs: [.tiers])
+                "writes update only the trees of all keys, not the per-share trees", .trees,
+                seeds: 100, in: [.moves], needs: [.tiers])
         case .lowersQuorumsEarly:
             Row(
                 "quorums that are lowered with n apply before the replica set has shrunk",
@@ -799,35 +746,31 @@ extension InjectedBug {
         // Two majorities need not intersect, in elections or in commits.
         case .sendsBeforeStoring:
             Row(
-                "messages are sent before their state is persisted",
-                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
-                seeds: 1500, in: [.agreement, .restores])
+                "messages are sent before their state is persisted", .raftSafety, seeds: 1500,
+                in: [.agreement, .restores])
         case .ignoresLogAge:
             Row(
-                "a vote is granted without comparing logs",
-                [.leaderCompleteness, .stateMachineSafety], seeds: 300, in: [.agreement, .restores])
+                "a vote is granted without comparing logs", .raftCommits, seeds: 300,
+                in: [.agreement, .restores])
         case .countsLearners:
             Row(
-                "learners count towards the commit quorum",
-                [.leaderCompleteness, .stateMachineSafety], seeds: 1000,
+                "learners count towards the commit quorum", .raftCommits, seeds: 1000,
                 in: [.agreement, .restores])
         case .commitsEarlierTerms:
             Row(
                 "entries of earlier terms are committed by counting (Raft paper, figure 8)",
-                [.leaderCompleteness, .stateMachineSafety], seeds: 2000,
-                in: [.agreement, .restores])
+                .raftCommits, seeds: 2000, in: [.agreement, .restores])
         case .truncatesTooMuch:
             Row(
-                "a late or duplicated append truncates the entries after its own",
-                [.leaderCompleteness, .stateMachineSafety], seeds: 300, in: [.agreement, .restores])
+                "a late or duplicated append truncates the entries after its own", .raftCommits,
+                seeds: 300, in: [.agreement, .restores])
         case .confirmsTooMuch:
             Row(
-                "a follower acknowledges entries that the leader has not matched",
-                [.leaderCompleteness, .stateMachineSafety], seeds: 300, in: [.agreement, .restores])
+                "a follower acknowledges entries that the leader has not matched", .raftCommits,
+                seeds: 300, in: [.agreement, .restores])
         case .adoptsVotersLate:
             Row(
-                "a voter change takes effect when committed, not when appended",
-                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
+                "a voter change takes effect when committed, not when appended", .raftSafety,
                 seeds: 500, in: [.agreement, .restores])
         case .changesVotersEarly:
             Row(
@@ -839,13 +782,11 @@ extension InjectedBug {
                 in: [.agreement, .restores])
         case .trustsRestoredLog:
             Row(
-                "a restored node trusts the votes and the log on its disk",
-                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
+                "a restored node trusts the votes and the log on its disk", .raftSafety,
                 seeds: 5000, in: [.agreement, .restores])
         case .trustsFewAnswers:
             Row(
-                "a restored node verifies its log with the first response alone",
-                [.electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety],
+                "a restored node verifies its log with the first response alone", .raftSafety,
                 seeds: 5000, in: [.restores])
         case .answersAnswers:
             Row(
@@ -854,8 +795,30 @@ extension InjectedBug {
         case .staleLeaderCommits:
             Row(
                 "a stale leader counts a response with a later term as an acknowledgement",
-                [.leaderCompleteness, .stateMachineSafety], seeds: 1000,
-                in: [.agreement, .restores])
+                .raftCommits, seeds: 1000, in: [.agreement, .restores])
         }
     }
+}
+
+/// Rules of which one bug can break any.
+extension [Rule] {
+    fileprivate static let raftSafety: Self = [
+        .electionSafety, .logMatching, .leaderCompleteness, .stateMachineSafety,
+    ]
+    fileprivate static let raftCommits: Self = [.leaderCompleteness, .stateMachineSafety]
+    fileprivate static let isolation: Self = [
+        .transactionsAtomic, .strictlySerializable, .locksInTime,
+    ]
+    fileprivate static let merges: Self = [
+        .hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge,
+    ]
+    fileprivate static let trees: Self = [.treesMatchData, .equalRoots]
+    fileprivate static let reads: Self = [.monotonicReads, .plainCommands]
+    fileprivate static let order: Self = [.plainCommands, .connectionOrder]
+    fileprivate static let dots: Self = [
+        .uniqueDots, .nothingLost, .removedStaysRemoved, .replicasEqual,
+    ]
+    fileprivate static let hints: Self = [.hintsDelivered, .acknowledgements, .nothingLost]
+    fileprivate static let regions: Self = [.acknowledgements, .regionsSeeWrites]
+    fileprivate static let repair: Self = [.repairConverges, .repairFinishes]
 }

@@ -30,7 +30,7 @@ final class AcknowledgementChecker: Checker {
             return scene.excuse(self, .ambiguousWrite)
         }
         guard !dots.isEmpty else {
-            return scene.fail(self, "\(operation.text) was acknowledged and never made")
+            return scene.fail(self, "\(operation.text) was acknowledged and never stored")
         }
         // What a context that was cut has forgotten, or a disk has lost, cannot be counted.
         guard !dots.contains(where: { scene.isCut($0, of: operation.key) }) else {

@@ -7,7 +7,7 @@ internal import MartletRecords
 /// Causally later values win, and only they do: no replica ever stores a value beside one that has
 /// seen it; and in the end every value that is gone was seen by a write that is known.
 final class CausalityChecker: Checker {
-    let rule = Rule.laterWins
+    let rule = Rule.causalOrder
     private(set) var cases = 0
     /// Pairs are compared among the first so many siblings.
     private static let siblingsMax = 16
@@ -22,7 +22,7 @@ final class CausalityChecker: Checker {
             noteExpiry(in: object, key, nowMs: scene.cluster.now(node).wallMs)
             checkPairs(node, key, object, scene)
         case .healed:
-            for key in scene.history.keys where StringClients.Kind(of: key) != .counter {
+            for key in scene.history.keys where StringKey(of: key) != .counter {
                 if let object = scene.cluster.settled(key) { checkGone(key, object, scene) }
             }
         default: break
@@ -86,7 +86,7 @@ final class CausalityChecker: Checker {
             let others = known.filter { $0 != dot }
             if others.allSatisfy({ scene.hasSeen($0, dot, of: key) == false }) {
                 if scene.excuses(self, .dotPruned, if: scene.mayBePruned(key)) { continue }
-                scene.fail(self, "\(Text.show(key.bytes)): \(dot) is gone, and nobody had seen it")
+                scene.fail(self, "\(Text.show(key.bytes)): \(dot) is gone, but not superseded")
             }
         }
     }

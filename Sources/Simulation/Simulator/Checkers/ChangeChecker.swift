@@ -33,7 +33,7 @@ final class ChangeChecker: Checker {
             if !keyspaces.contains(where: { $0.epoch == topology.epoch }) {
                 keyspaces.append((topology.epoch, topology.keyspaces))
             }
-        case .healed, .changed: checkMade(scene)
+        case .healed: checkMade(scene)
         default: break
         }
     }

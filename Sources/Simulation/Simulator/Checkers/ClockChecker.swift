@@ -11,8 +11,10 @@ final class ClockChecker: Checker {
     private static let resumedNsMin: UInt64 = 3_000_000_000
     /// When each node last started, or went on. Looked up and never iterated.
     private var resumesNs: [Int: UInt64] = [:]
-    /// Where most clocks were beyond the bound, all follow them, not all at one moment; and back.
-    private var wereMostWrong = false
+    /// Nodes follow a majority of wrong clocks one after the other, and return the same way.
+    private var mostWrongNs: UInt64?
+    /// When any clock was last wrong.
+    private var anyWrongNs: UInt64?
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
@@ -35,10 +37,13 @@ final class ClockChecker: Checker {
 
     private func check(_ scene: Scene) {
         let cluster = scene.cluster
-        wereMostWrong = wereMostWrong || areMostWrong(cluster)
-        guard !wereMostWrong else { return scene.excuse(self, .wrongClocks) }
-        // One or two may have gone by a clock that is wrong by less than the bound.
-        guard cluster.options.nodes > 2 || cluster.nodes.count == cluster.options.nodes else {
+        // A cluster of one or two follows any wrong clock, and a joining node may not.
+        let hasGrown = cluster.options.nodes <= 2 && cluster.nodes.count > cluster.options.nodes
+        if areMostWrong(cluster) { mostWrongNs = cluster.timeNs }
+        if cluster.nodes.contains(where: { $0.skewMs != 0 }) { anyWrongNs = cluster.timeNs }
+        if let ns = hasGrown ? anyWrongNs : mostWrongNs,
+            cluster.timeNs < ns + Recovery.clocksMs * 1_000_000
+        {
             return scene.excuse(self, .wrongClocks)
         }
         let errors = cluster.nodes.filter { node in
@@ -52,6 +57,6 @@ final class ClockChecker: Checker {
         cases += 1
         let slowestMs = Int64(cluster.slowestMessageNs / 1_000_000)
         guard most - least > Self.differenceMsMax + slowestMs else { return }
-        scene.fail(self, "what nodes take for the time differs by \(most - least) ms")
+        scene.fail(self, "the nodes' cluster clocks differ by \(most - least) ms")
     }
 }

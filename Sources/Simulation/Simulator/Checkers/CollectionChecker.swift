@@ -4,7 +4,7 @@ internal import MartletObjects
 internal import MartletRESP
 internal import MartletRecords
 
-/// The collections of one type keep their conflict rules: see `CollectionClients`.
+/// The collections of one type keep their conflict rules: see `KeyClients`.
 ///
 /// - No read shows, and no replica ends up with, an element that nobody added.
 /// - An acknowledged add is there in the end, unless a removal may have seen it.
@@ -76,8 +76,8 @@ final class CollectionChecker: Checker {
         _ scene: Scene
     ) {
         for element in elements where commands.addCounts[element] == nil {
-            guard !element.elementsEqual(CollectionClients.counter.utf8) else { continue }
-            scene.fail(self, "\(source()) has \(Text.show(element)), which nobody added")
+            guard !element.elementsEqual(CollectionKey.counter.utf8) else { continue }
+            scene.fail(self, "\(source()) has \(Text.show(element)), which was never added")
         }
         var seen: Set<[UInt8]> = []
         for element in elements where !seen.insert(element).inserted {
@@ -159,7 +159,7 @@ final class CollectionChecker: Checker {
         guard !increments.isEmpty else { return }
         cases += 1
         if !increments.isExact { scene.excuse(self, .tooManyWrites) }
-        let counter = Array(CollectionClients.counter.utf8)
+        let counter = Array(CollectionKey.counter.utf8)
         var sum: Int? = 0
         if case .hash(let fields) = value, let field = fields.first(where: { $0.name == counter }) {
             sum = Int(String(decoding: field.value, as: UTF8.self))

@@ -10,9 +10,8 @@ final class CountChecker: Checker {
     func observe(_ observation: Observation, in scene: Scene) {
         guard case .counted(let count) = observation else { return }
         let cluster = scene.cluster
-        guard !cluster.members.contains(where: { scene.damage.hasCorruption(on: $0.index) }) else {
-            return scene.excuse(self, .corruptCount)
-        }
+        let error = cluster.members.reduce(0) { $0 + scene.damage.corruptedCount(on: $1.index) }
+        scene.excuse(self, .corruptCount, count: error)
         let lifetimes = cluster.members.flatMap { node in
             node.disk.keys.filter {
                 $0.database == .zero && cluster.replicas(of: $0).first == node.index
@@ -20,7 +19,8 @@ final class CountChecker: Checker {
             .compactMap { cluster.held($0, by: node.index)?.lifetime }
         }
         // Deadlines are tallied roughly.
-        let possible = lifetimes.count { $0 == .unlimited }...lifetimes.count { $0 != .over }
+        let least = lifetimes.count { $0 == .unlimited }
+        let possible = least - error...lifetimes.count { $0 != .over } + error
         cases += 1
         if !possible.contains(count) { scene.fail(self, "DBSIZE is \(count), of \(possible) keys") }
     }

@@ -10,7 +10,7 @@ final class CounterChecker: Checker {
 
     func observe(_ observation: Observation, in scene: Scene) {
         guard case .healed = observation else { return }
-        for key in scene.history.keys where StringClients.Kind(of: key) == .counter {
+        for key in scene.history.keys where StringKey(of: key) == .counter {
             check(key, scene)
         }
     }

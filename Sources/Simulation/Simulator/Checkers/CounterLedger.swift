@@ -8,7 +8,7 @@ struct CounterLedger: CustomStringConvertible {
 
     var isEmpty: Bool { sure == 0 && unknown.isEmpty }
     var isExact: Bool { unknown.count <= Self.unknownMax }
-    var description: String { "\(sure) are sure, \(unknown) unknown" }
+    var description: String { "\(sure) acknowledged, \(unknown) unknown" }
 
     /// - Parameter index: of the amount among the command's arguments.
     mutating func note(

@@ -75,6 +75,8 @@ struct Damage {
 
     func hasCorruption(on node: Int) -> Bool { corrupted[node] != nil }
 
+    func corruptedCount(on node: Int) -> Int { corrupted[node]?.count ?? 0 }
+
     func wasPutBack(_ key: ObjectKey, on node: Int) -> Bool {
         events[key]?.contains { $0.node == node && $0.cause == .putBack } ?? false
     }

@@ -1,6 +1,6 @@
 /// No dot ever stands for two write events: see `DotLedger`.
 final class DotChecker: Checker {
-    let rule = Rule.noDotTwice
+    let rule = Rule.uniqueDots
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -10,9 +10,9 @@ final class ExpiryChecker: Checker {
     func observe(_ observation: Observation, in scene: Scene) {
         guard case .answered(let number, let reply) = observation,
             let read = scene.history.operation(number), read.name == "GET", read.isAcknowledged,
-            StringClients.Kind(of: read.key) == .expiring
+            StringKey(of: read.key) == .expiring
         else { return }
-        let patienceMs = StringClients.lifeMsMax + Int(scene.cluster.clockErrors.spreadMs)
+        let patienceMs = CommandGenerator.ttlMsMax + Int(scene.cluster.clockErrors.spreadMs)
         // A write may take effect long after its client was told of a time-out: what counts is when
         // it did.
         var latestNs: UInt64 = 0

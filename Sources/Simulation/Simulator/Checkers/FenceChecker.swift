@@ -52,7 +52,7 @@ final class FenceChecker: Checker {
         {
             cases += 1
             guard epoch < topology.fences[partition.index] else { continue }
-            let text = "goes on with the replicas that partition \(partition) had in epoch \(epoch)"
+            let text = "still uses the replicas that partition \(partition) had in epoch \(epoch)"
             scene.fail(self, "\(node.name) \(text)")
         }
     }

@@ -46,14 +46,13 @@ final class FlushChecker: Checker {
             confirmed = Told(
                 stamp: max(stamp, confirmed?.stamp ?? 0),
                 beganNs: max(atNs, confirmed?.beganNs ?? 0), atNs: scene.cluster.timeNs)
-            scene.confirmedFlush = confirmed?.stamp ?? 0
         case .started(let node):
             startsNs[node] = scene.cluster.timeNs
             noteReturn(of: node, scene.cluster)
         case .stored(let node, let key, let object), .hinted(let node, let key, let object):
             checkStore(node, key, object, scene)
         case .answered(let number, let reply): checkRead(number, reply, scene)
-        case .healed, .changed: checkEnd(scene)
+        case .healed: checkEnd(scene)
         default: break
         }
     }

@@ -5,7 +5,7 @@ internal import MartletRecords
 
 /// Who has given keys up keeps none of them: they would come back one day.
 final class LeftoverChecker: Checker {
-    let rule = Rule.givenUpIsGone
+    let rule = Rule.cleanup
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {
@@ -24,7 +24,7 @@ final class LeftoverChecker: Checker {
                     scene.excuse(self, .corruptCopy)
                     continue
                 }
-                scene.fail(self, "\(node.name) has \(Text.show(key.bytes)), which is others'")
+                scene.fail(self, "\(node.name) has \(Text.show(key.bytes)), and is no replica")
             }
         }
     }

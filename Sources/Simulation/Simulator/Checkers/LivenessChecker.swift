@@ -3,7 +3,7 @@ internal import MartletEngine
 /// Everybody is answered: within the request's time while faults last, unless the node ends or
 /// stands still; and once everything is healed, the cluster comes to rest within a bound.
 final class LivenessChecker: Checker {
-    let rule = Rule.everybodyAnswered
+    let rule = Rule.allAnswered
     private(set) var cases = 0
     /// Past the time that a request may take: for the disk to take the answer's store.
     private static let graceNs: UInt64 = 2_000_000_000
@@ -32,7 +32,7 @@ final class LivenessChecker: Checker {
             let sinceNs = max(request.atNs, scene.lastResumeNs)
             let timeoutNs = UInt64(request.consistency.timeoutMs) * 1_000_000
             guard cluster.timeNs > sinceNs + timeoutNs + Self.graceNs else { continue }
-            scene.fail(self, "request \(number) waits at \(node.name) past its time")
+            scene.fail(self, "request \(number) waits at \(node.name) past its timeout")
         }
     }
 }

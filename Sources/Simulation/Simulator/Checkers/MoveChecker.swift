@@ -11,7 +11,7 @@ internal import MartletRecords
 ///
 /// It looks when the first node hears of a step: a client would need much luck to notice either.
 final class MoveChecker: Checker {
-    let rule = Rule.stagesWait
+    let rule = Rule.moveStages
     private(set) var cases = 0
 
     private struct Write {
@@ -55,7 +55,7 @@ final class MoveChecker: Checker {
                 cases += 1
                 guard epoch < before.since else { continue }
                 scene.fail(
-                    self, "partition \(partition) goes on, and \(node.name) by epoch \(epoch)")
+                    self, "partition \(partition) advances while \(node.name) uses epoch \(epoch)")
             }
         }
     }

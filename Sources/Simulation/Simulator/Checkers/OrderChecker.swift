@@ -12,7 +12,7 @@ internal import MartletRecords
 /// A key whose client was not told what became of a command is judged no more, nor one that was
 /// flushed.
 final class OrderChecker: Checker {
-    let rule = Rule.inTheirOrder
+    let rule = Rule.connectionOrder
     private(set) var cases = 0
 
     private struct State {
@@ -58,11 +58,11 @@ final class OrderChecker: Checker {
     }
 
     private func isJudged(_ operation: History.Operation, _ scene: Scene) -> Bool {
-        operation.key.bytes.first == PipelineWords.ownLetter && !scene.isSpoilt(operation.key.bytes)
+        operation.key.bytes.first == StringKey.ownLetter && !scene.isSpoilt(operation.key.bytes)
     }
 
     private func spoil(_ key: ObjectKey, _ excuse: Excuse, _ scene: Scene) {
-        guard key.bytes.first == PipelineWords.ownLetter else { return }
+        guard key.bytes.first == StringKey.ownLetter else { return }
         if !scene.isSpoilt(key.bytes) { scene.excuse(self, excuse) }
         scene.spoil(key.bytes)
         states[key] = nil

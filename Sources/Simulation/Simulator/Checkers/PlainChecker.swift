@@ -9,26 +9,15 @@ internal import MartletRecords
 final class PlainChecker: Checker {
     let rule = Rule.plainCommands
     private(set) var cases = 0
-    /// Keys of the first part.
-    private var keysJudged = 0
     private var uncovered = UncoveredSiblings()
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
-        case .stored(_, let key, let object) where key.bytes.first == PipelineWords.sharedLetter:
+        case .stored(_, let key, let object) where key.bytes.first == StringKey.sharedLetter:
             uncovered.noteStored(object, of: key, atNs: scene.cluster.timeNs)
         case .healed:
             for key in scene.history.keys where CollectionKey(key) == nil && RegionKey(key) == nil {
                 judge(key, Self.rules(for: key, scene), scene)
-            }
-            keysJudged = scene.history.keys.count
-        case .changed:
-            // Flushes and moves may take away what was acknowledged.
-            for key in scene.history.keys.dropFirst(keysJudged) {
-                var rules = Self.rules(for: key, scene)
-                rules.coversAcknowledged = false
-                scene.excuse(self, .flushed)
-                judge(key, rules, scene)
             }
         default: break
         }
@@ -164,8 +153,8 @@ extension PlainJudge.Measure {
     fileprivate var name: String {
         switch self {
         case .ordered: "in one order"
-        case .current: "not replaced"
-        case .explained: "written by somebody"
+        case .current: "not superseded"
+        case .explained: "with a known writer"
         case .excused(let excuse): excuse.rawValue
         }
     }

@@ -19,19 +19,19 @@ final class ReadChecker: Checker {
         else { return }
         switch (operation.name, reply) {
         case ("GET", .bulk(let value))
-        where StringClients.Kind(of: operation.key)?.holdsWrittenValues ?? false:
+        where StringKey(of: operation.key)?.holdsWrittenValues ?? false:
             cases += 1
             scene.shares.noteJudged(number, by: name)
             checkWritten(value, operation, scene)
         case ("DEXPORT", .bulk(let record))
-        where StringClients.Kind(of: operation.key)?.holdsWrittenValues ?? false:
+        where StringKey(of: operation.key)?.holdsWrittenValues ?? false:
             guard let object = try? Object(decoding: record) else {
                 return scene.fail(self, "\(operation.text) exported a record that cannot be read")
             }
             cases += 1
             scene.shares.noteJudged(number, by: name)
             for value in object.siblings(nowMs: 0) { checkWritten(value, operation, scene) }
-        case ("DGET", .array(let parts)) where StringClients.Kind(of: operation.key) == .siblings:
+        case ("DGET", .array(let parts)) where StringKey(of: operation.key) == .siblings:
             cases += 1
             scene.shares.noteJudged(number, by: name)
             checkSiblings(parts, operation, scene)
@@ -43,7 +43,8 @@ final class ReadChecker: Checker {
         _ value: [UInt8], _ read: History.Operation, _ scene: Scene
     ) {
         guard let writer = scene.history.writer(of: value), writer.key == read.key else {
-            return scene.fail(self, "\(read.text) read \(Text.show(value)), which nobody wrote")
+            return scene.fail(
+                self, "\(read.text) read \(Text.show(value)), which was never written")
         }
         if writer.isRefused {
             scene.fail(self, "\(read.text) read \(Text.show(value)), whose write was refused")
@@ -53,7 +54,7 @@ final class ReadChecker: Checker {
     private func checkSiblings(_ parts: [Reply], _ read: History.Operation, _ scene: Scene) {
         guard parts.count == 2, case .bulk(let token) = parts[0], case .array(let items) = parts[1],
             let context = (try? ContextToken.decode(token, of: read.key.bytes))?.context
-        else { return scene.fail(self, "\(read.text) was answered in another form") }
+        else { return scene.fail(self, "\(read.text) got a malformed reply") }
         let ledger = scene.cluster.ledger
         var shown: [Dot] = []
         for case .bulk(let value) in items {
@@ -87,71 +88,18 @@ final class ReadChecker: Checker {
             if shown.contains(dot) {
                 let coverer = others.last { scene.hasSeen($0, dot, of: read.key) == true }
                 guard let coverer else { continue }
-                // Who writes under a token that was cut knows a write and not what it replaced.
-                guard scene.cluster.options.bounds.tokenExceptions == nil else {
-                    scene.excuse(self, .tokenTruncated)
-                    continue
-                }
+                let isTruncated =
+                    scene.cluster.options.bounds.tokenExceptions != nil
+                    && scene.history.operations(on: read.key).contains {
+                        $0.seen.map { $0.contains(coverer) && !$0.contains(dot) } ?? false
+                    }
+                if scene.excuses(self, .tokenTruncated, if: isTruncated) { continue }
                 scene.fail(self, "\(read.text) shows \(Text.show(value)), replaced by \(coverer)")
             } else if recent.count < Self.writesMax,
                 (others + retired).allSatisfy({ scene.hasSeen($0, dot, of: read.key) == false })
             {
-                scene.fail(self, "\(read.text) hides \(Text.show(value)), which nobody replaced")
+                scene.fail(self, "\(read.text) hides \(Text.show(value)), which is not superseded")
             }
         }
-    }
-}
-
-extension Scene {
-    /// Whether the context of any key can have been pruned so far.
-    var mayPrune: Bool { cluster.ledger.actorCountPeak >= cluster.options.contextActorsMax }
-
-    /// The first and last time that the key's context can have been pruned. Pruning leaves a
-    /// context full, and the result is always stored.
-    func pruningPeriodNs(of key: ObjectKey) -> ClosedRange<UInt64>? {
-        cluster.ledger.periodNs(of: key, withActors: cluster.options.contextActorsMax)
-    }
-
-    func mayBePruned(_ key: ObjectKey, sinceNs: UInt64 = 0) -> Bool {
-        pruningPeriodNs(of: key).map { $0.upperBound >= sinceNs } ?? false
-    }
-
-    /// For `Observation.stored`, which checkers get before the ledger does.
-    func mayBePruned(_ key: ObjectKey, storing object: Object) -> Bool {
-        object.prunableActorCount >= cluster.options.contextActorsMax || mayBePruned(key)
-    }
-
-    /// The dots of the key that were made after the last flush: clients' contexts may know of
-    /// earlier ones, whose values are gone.
-    func madeSinceFlush(of key: ObjectKey) -> [Dot] {
-        let made = cluster.ledger.made[key] ?? []
-        guard !flushes.isEmpty else { return made }
-        return made.filter { (cluster.ledger.fact(key, $0)?.origin.timeNs ?? 0) > flushes.lastNs }
-    }
-
-    /// Whether some replica's context of the key is as full as it may be, and so may have been cut.
-    func isCut(_ key: ObjectKey) -> Bool { !fullContexts(of: key).isEmpty }
-
-    /// Whether some replica may have seen the dot and forgotten it.
-    func isCut(_ dot: Dot, of key: ObjectKey) -> Bool {
-        fullContexts(of: key).contains { $0.highestCounter(of: dot.actor) == 0 }
-    }
-
-    private func fullContexts(of key: ObjectKey) -> [CausalContext] {
-        guard mayBePruned(key) else { return [] }
-        return replicas(of: key).compactMap { cluster.held(key, by: $0)?.context }
-            .filter { $0.actorCount >= cluster.options.contextActorsMax }
-    }
-
-    /// Whether the write event `later` had seen `earlier`, and so replaces it. Nil when that cannot
-    /// be told: a DDEL has no value to know it by.
-    func hasSeen(_ later: Dot, _ earlier: Dot, of key: ObjectKey) -> Bool? {
-        guard let fact = cluster.ledger.fact(key, later) else { return false }
-        guard fact.context.contains(earlier) else { return false }
-        if let value = fact.value, let seen = history.writer(of: value)?.seen {
-            return seen.contains(earlier)
-        }
-        if fact.beside.contains(earlier) { return nil }
-        return fact.value == nil && StringClients.Kind(of: key) == .siblings ? nil : true
     }
 }

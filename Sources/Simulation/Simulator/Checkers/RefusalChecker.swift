@@ -4,7 +4,7 @@ internal import MartletRESP
 /// Who is refused for want of replicas is told of a number that the request runs under, and of
 /// fewer than that: nobody is refused for what a policy of other keys asks for.
 final class RefusalChecker: Checker {
-    let rule = Rule.refusalsAsAsked
+    let rule = Rule.quorumErrors
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {
@@ -27,13 +27,13 @@ final class RefusalChecker: Checker {
         guard words[1] != "no" else {
             // It had the numbers asked for, and nobody who knows. With a context nobody needs to.
             guard !["DPUT", "DDEL"].contains(operation.name) else {
-                return scene.fail(self, "\(operation.text) was told: \(text)")
+                return scene.fail(self, "\(operation.text) got: \(text)")
             }
             return
         }
         guard let there = Int(words[1]), let required = Int(words[3]), there < required,
             numbers(of: operation, ofPrimaries: words[4] == "primaries", scene).contains(required)
-        else { return scene.fail(self, "\(operation.text) was told: \(text)") }
+        else { return scene.fail(self, "\(operation.text) got: \(text)") }
     }
 
     /// Those that may be told, as asked for and as capped to the replicas that there are. Commands

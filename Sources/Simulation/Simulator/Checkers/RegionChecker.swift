@@ -68,7 +68,7 @@ final class RegionChecker: Checker {
         switch reply {
         case .set(let items), .array(let items):
             for case .bulk(let element) in items { elements.insert(element) }
-        default: return scene.fail(self, "\(read.text) was answered in another form")
+        default: return scene.fail(self, "\(read.text) got a malformed reply")
         }
         let topologies = scene.cluster.epochs.topologies(since: read)
         let homes = Set(topologies.map { $0.home(of: read.node) })

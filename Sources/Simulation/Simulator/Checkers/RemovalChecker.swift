@@ -65,7 +65,7 @@ final class RemovalChecker: Checker {
             guard scene.damage.nodeCount(key, durableOnly: true) == 0 else {
                 return scene.excuse(self, .copyLost)
             }
-            scene.fail(self, "\(Text.show(key.bytes)): \(name) has forgotten some of what it knew")
+            scene.fail(self, "\(Text.show(key.bytes)): \(name) has lost dots from its context")
         }
         for entry in object.entries where before.context.contains(entry.dot) {
             cases += 1
@@ -77,7 +77,7 @@ final class RemovalChecker: Checker {
     }
 
     private func checkReplaced(_ scene: Scene) {
-        for key in scene.history.keys where StringClients.Kind(of: key) == .siblings {
+        for key in scene.history.keys where StringKey(of: key) == .siblings {
             guard let object = scene.cluster.settled(key) else { continue }
             if scene.excuses(self, .contextPruned, if: scene.mayBePruned(key)) { continue }
             var replaced = CausalContext()

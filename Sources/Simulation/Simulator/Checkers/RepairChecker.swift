@@ -4,7 +4,7 @@ internal import MartletRecords
 
 /// Replicas become the same by themselves: nobody has read a key, and no hint is on its way.
 final class RepairChecker: Checker {
-    let rule = Rule.replicasHealUnread
+    let rule = Rule.repairConverges
     private(set) var cases = 0
 
     func observe(_ observation: Observation, in scene: Scene) {

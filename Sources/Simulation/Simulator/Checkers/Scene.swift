@@ -20,8 +20,6 @@ final class Scene {
     var lastResumeNs: UInt64 = 0
     /// When processes have ended, ascending.
     var endsNs: [UInt64] = []
-    /// The latest flush that an admin was told to be made everywhere.
-    var confirmedFlush: UInt64 = 0
     /// Since when the cluster has recovered and no client writes.
     var settledNs: UInt64?
     var isSettled: Bool { settledNs != nil }
@@ -95,7 +93,7 @@ final class Scene {
             request()
             if cluster.wait(msMax: everyMs, stepMs: 50, until: isDone) { return true }
         }
-        if !cluster.isBroken { fail(.everythingWorksAgain, "\(name) does not complete") }
+        if !cluster.isBroken { fail(.availability, "\(name) does not complete") }
         return false
     }
 

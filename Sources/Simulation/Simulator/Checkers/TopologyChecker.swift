@@ -13,7 +13,7 @@ final class TopologyChecker: Checker {
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
         case .followed(let node, let topology): note(topology, by: node, scene)
-        case .healed, .changed: checkEnd(scene)
+        case .healed: checkEnd(scene)
         default: break
         }
     }

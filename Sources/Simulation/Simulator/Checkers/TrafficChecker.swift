@@ -37,24 +37,17 @@ final class TrafficChecker: Checker {
 
     private func check(_ delivery: Delivery, of key: ObjectKey, _ scene: Scene) {
         guard let settledNs else { return }
-        // A pruned key can keep its whole partition in repeated exchanges.
-        let partitioning = scene.cluster.partitioning
-        let partition = partitioning.partition(of: key.position)
-        let mayDiffer =
-            scene.mayPrune
-            && scene.cluster[delivery.from].disk.keys.contains {
-                partitioning.partition(of: $0.position) == partition && scene.mayBePruned($0)
-            }
-        guard !mayDiffer else { return scene.excuse(self, .contextPruned) }
+        let partition = scene.cluster.partitioning.partition(of: key.position)
+        if scene.prunedPartitions.contains(partition) { return scene.excuse(self, .contextPruned) }
         cases += 1
         let target = scene.cluster[delivery.to]
         let isOld = changedNs[key, default: settledNs] + Self.underWayNs < scene.cluster.timeNs
         if isOld, target.disk.records[key] == delivery.record {
-            scene.fail(self, "\(Text.show(key.bytes)): \(target.name) is sent what it has")
+            scene.fail(self, "\(Text.show(key.bytes)): \(target.name) is sent a record that it has")
         }
         deliveries[key, default: [:]][delivery, default: 0] += 1
         if deliveries[key]?[delivery] ?? 0 > Self.deliveriesMax {
-            scene.fail(self, "\(Text.show(key.bytes)): \(target.name) is sent it again and again")
+            scene.fail(self, "\(Text.show(key.bytes)): \(target.name) is sent it repeatedly")
         }
     }
 }

@@ -13,7 +13,7 @@ final class TreeChecker: Checker {
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
         case .started(let node): check(node, isHealed: false, scene)
-        case .healed, .changed:
+        case .healed:
             for node in scene.cluster.nodes {
                 check(node.index, isHealed: true, scene)
                 checkScrubs(node, scene)

@@ -16,7 +16,7 @@ struct Administration {
     /// A member takes clients elsewhere now, as so many admins say at once, each at another node
     /// and each another address.
     mutating func moveMember(rivals: Int) -> Bool {
-        let admins = runningNodes.shuffled(using: &random).prefix(rivals)
+        let admins = cluster.activeNodes.shuffled(using: &random).prefix(rivals)
         guard admins.count == rivals else { return false }
         let member = Int.random(in: 1...cluster.nodes.count, using: &random)
         for admin in admins {
@@ -31,7 +31,7 @@ struct Administration {
 
     /// Two members, or three, listen from now on where another of them did, and each says so.
     mutating func exchangeAddresses() -> Bool {
-        let members = runningNodes.shuffled(using: &random)
+        let members = cluster.activeNodes.shuffled(using: &random)
             .prefix(Int.random(in: 2...3, using: &random))
         guard members.count > 1,
             let topology = cluster[members[0]].process?.control.topology
@@ -53,7 +53,7 @@ struct Administration {
     /// - Parameter drawn: another one where this one does not vote: it would only be asking again.
     /// - Returns: whose place it is; nil where there is none.
     mutating func startWiped(_ drawn: Int) -> Int? {
-        let running = runningNodes
+        let running = cluster.activeNodes
         let voters = cluster.governance.status(of: drawn)?.voters ?? []
         let node =
             voters.contains(cluster[drawn].number)
@@ -104,10 +104,6 @@ struct Administration {
     private var movableNodes: [Int] {
         cluster.nodes.filter { !$0.isRetired && !$0.isPaused && $0.disk.facts.topology != nil }
             .map(\.index)
-    }
-
-    private var runningNodes: [Int] {
-        cluster.nodes.filter { $0.isRunning && !$0.isPaused }.map(\.index)
     }
 
     private mutating func drawAddresses() -> MemberAddresses {

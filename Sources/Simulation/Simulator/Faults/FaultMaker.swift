@@ -14,7 +14,7 @@ final class FaultMaker: Workload {
         case start(Int)
         case quicken(Int)
         case relax(Int)
-        case weather
+        case profile
         case space(Int)
         case releaseDisk(Int)
         case speedUpFetches(Int)
@@ -71,7 +71,7 @@ final class FaultMaker: Workload {
             losePowerEverywhere()
         }
         guard makesFaults, !plan.faults.isEmpty, random.oneIn(plan.faultOneIn) else { return }
-        make(plan.faults[Int.random(in: 0..<plan.faults.count, using: &random)])
+        make(random.pick(plan.faults))
     }
 
     func endFaults() {
@@ -143,7 +143,7 @@ final class FaultMaker: Workload {
         switch fault {
         case .cut, .oneWayCut, .isolation, .split, .flapping, .reconnect, .linkCut:
             cut(fault, node)
-        case .loss, .duplication, .delay, .stragglers: changeWeather(fault)
+        case .loss, .duplication, .delay, .stragglers: changeProfile(fault)
         case .blackout where plan.hasDurableIntents: ambushes.planBlackout()
         case .loopStall, .processStall: stall(node, isOfProcess: fault == .processStall)
         case .pause, .longPause, .crash, .crashInPass, .powerLoss, .powerLossInPass, .blackout,
@@ -209,14 +209,14 @@ final class FaultMaker: Workload {
         plan(.heal(one, other), upToMs: 1000)
     }
 
-    private func changeWeather(_ fault: Fault) -> Bool {
+    private func changeProfile(_ fault: Fault) -> Bool {
         switch fault {
-        case .loss: cluster.weather.lossOneIn = Int.random(in: 5...50, using: &random)
-        case .duplication: cluster.weather.duplicateOneIn = Int.random(in: 2...20, using: &random)
-        case .stragglers: cluster.weather.stragglerOneIn = Int.random(in: 5...50, using: &random)
-        default: cluster.weather.messageMs = Int.random(in: 20...200, using: &random)
+        case .loss: cluster.profile.lossOneIn = Int.random(in: 5...50, using: &random)
+        case .duplication: cluster.profile.duplicateOneIn = Int.random(in: 2...20, using: &random)
+        case .stragglers: cluster.profile.stragglerOneIn = Int.random(in: 5...50, using: &random)
+        default: cluster.profile.messageMs = Int.random(in: 20...200, using: &random)
         }
-        plan(.weather, upToMs: 600)
+        plan(.profile, upToMs: 600)
         return true
     }
 
@@ -241,9 +241,7 @@ final class FaultMaker: Workload {
         case .otherLoops:
             cluster.stop(node)
             cluster[node].shards = Int.random(in: 1...3, using: &random)
-        case .crash:
-            cluster.crash(node, losesPower: false)
-            if plan.flushesAfterCrashes, let admin = drawOther(than: node) { _ = flush(admin) }
+        case .crash: cluster.crash(node, losesPower: false)
         case .powerLoss: cluster.crash(node, losesPower: true)
         case .crashInPass, .powerLossInPass:
             cluster[node].fuse = Machine.Fuse(
@@ -400,7 +398,7 @@ final class FaultMaker: Workload {
     /// By an hour, a month or three years; seldom back, since clocks begin here at 0.
     private func drawLoss() -> Int64 {
         if random.oneIn(4) { return -Int64.random(in: 100_000...900_000, using: &random) }
-        let hours = [1, 24 * 30, 24 * 365 * 3][Int.random(in: 0..<3, using: &random)]
+        let hours = random.pick([1, 24 * 30, 24 * 365 * 3])
         return Int64(hours) * Int64.random(in: 3_000_000...3_600_000, using: &random)
     }
 
@@ -438,7 +436,7 @@ final class FaultMaker: Workload {
         case .relax(let node):
             cluster[node].passMsMin = 0
             scene.lastResumeNs = cluster.timeNs
-        case .weather: cluster.weather = plan.options.weather
+        case .profile: cluster.profile = plan.options.profile
         case .space(let node): setFull(node, sinceNs: nil)
         case .releaseDisk(let node):
             cluster.releaseDisk(node)

@@ -14,7 +14,7 @@ extension RaftFaults {
     /// All requested joins and removals complete, and the members agree.
     func awaitAgreement() {
         guard letNewcomerIn(), removeLeavers() else { return }
-        scene.wait(.everythingWorksAgain, msMax: Self.changeMsMax) {
+        scene.wait(.availability, msMax: Self.changeMsMax) {
             areAgreed ? nil : "no agreement: \(cluster.nodes.map(describe))"
         }
     }

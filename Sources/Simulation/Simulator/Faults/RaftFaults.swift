@@ -56,7 +56,7 @@ final class RaftFaults: Workload {
         noteArrival()
         if newcomer != nil, cluster.timeNs >= askAgainNs { askForNewcomer() }
         guard makesFaults, !plan.faults.isEmpty, random.oneIn(plan.faultOneIn) else { return }
-        let fault = plan.faults[Int.random(in: 0..<plan.faults.count, using: &random)]
+        let fault = random.pick(plan.faults)
         if make(fault) { note(fault) }
     }
 
@@ -218,7 +218,7 @@ final class RaftFaults: Workload {
     }
 
     func drawRunning(_ count: Int) -> [Int] {
-        let running = cluster.nodes.filter { $0.isRunning && !$0.isPaused }.map(\.index)
+        let running = cluster.activeNodes
         return Array(running.shuffled(using: &random).prefix(count))
     }
 

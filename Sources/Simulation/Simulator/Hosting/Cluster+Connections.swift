@@ -27,6 +27,10 @@ extension Cluster {
         connection.wake()
     }
 
+    func send(_ commands: [[[UInt8]]], on connection: ClientConnection) {
+        send(commands.map { (0, $0) }, on: connection)
+    }
+
     /// The same on an idle connection. `done` gets the last reply, unless the connection breaks.
     func send(
         _ commands: [[String]], on connection: ClientConnection, done: @escaping (Reply) -> Void

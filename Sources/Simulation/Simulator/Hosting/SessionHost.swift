@@ -142,7 +142,8 @@ final class SessionHost: ClientHost {
         }
         let number = cluster.clients.add(
             KeyRequest(key: request.key.bytes, operation: request.operation).arguments,
-            at: place.node, cluster.terms(of: request.key, wanted, at: place.node),
+            at: place.node,
+            cluster.terms(of: request.key, wanted, at: place.node, loop: place.shard),
             sentNs: isWhole ? command.sentNs : cluster.timeNs, atNs: cluster.timeNs,
             clockNs: state.clockReadNs, connection: connection.place)
         if isWhole { connection.commands[index].request = number } else { parts[origin] = number }

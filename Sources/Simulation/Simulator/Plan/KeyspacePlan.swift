@@ -7,9 +7,9 @@ internal import MartletPlacement
 /// Drawn from a stream of its own: without keyspaces, a seed's run is the one that it was before
 /// there were any.
 struct KeyspacePlan {
-    /// Some of these are prefixes of others, and of the names of keys: see `StringClients.Kind`.
+    /// Some of these are prefixes of others, and of the names of keys: see `StringKey`.
     private static let prefixes: [String] =
-        StringClients.Kind.allCases.flatMap { kind in
+        StringKey.allCases.flatMap { kind in
             let letter = String(decoding: [kind.rawValue], as: UTF8.self)
             return [letter, letter + "0", letter + "1"]
         }
@@ -28,21 +28,21 @@ struct KeyspacePlan {
     init(seed: UInt64, replicas: Int) {
         random = SeededRandom(seed: ~seed)
         self.replicas = replicas
-        let count = [0, 0, 1, 2, 3].randomElement(using: &random) ?? 0
+        let count = random.pick([0, 0, 1, 2, 3])
         guard count > 0 else { return }
         while keyspaces.count < count {
             let prefix = drawPrefix()
             guard !keyspaces.contains(where: { $0.prefix == prefix }) else { continue }
             keyspaces.append(Keyspace(prefix: prefix, quorums: drawQuorums()))
         }
-        changeOneIn = [0, 20, 60].randomElement(using: &random) ?? 0
+        changeOneIn = random.pick([0, 20, 60])
     }
 
     /// Changes give keyspaces an n of their own, and are frequent enough for that.
     mutating func allowReplicas(_ range: ClosedRange<Int>, isTight: Bool) {
         replicaRange = range
         self.isTight = isTight
-        changeOneIn = [15, 40].randomElement(using: &random) ?? 0
+        changeOneIn = random.pick([15, 40])
     }
 
     mutating func removeAll() { (keyspaces, changeOneIn) = ([], 0) }

@@ -40,8 +40,9 @@ enum Need: Sendable {
     case lull
     /// Moves that are often paused, beside many keys of which some stay deleted.
     case pauses
-    /// A flush while a node is down.
-    case missedFlushes
+
+    /// Members that join and leave an empty cluster.
+    case emptyCluster
 
     // MARK: Clients
 

@@ -11,24 +11,10 @@ struct PipelinePlan {
     /// Keys that all of them share, and that each has for itself.
     var sharedKeys: Int
     var ownKeys: Int
-    /// Keys with siblings that they share with all other clients.
-    var siblingKeys: Int
-    /// Whether they send multi-key commands. Their checkers follow only those that run key by key.
-    var usesSeveralKeys = false
-    /// Bytes of the longer values.
-    var valueSizeMax: Int
 
-    init(_ random: inout SeededRandom, valueSizeMax: Int, siblingKeys: Int) {
-        func draw(_ values: [Int]) -> Int {
-            values[Int.random(in: 0..<values.count, using: &random)]
-        }
-        clients = draw([1, 1, 2, 3])
-        depth = draw([4, 20, 20, 100, 400])
-        burstMax = min(depth, draw([2, 8, 30, 400]))
-        commandsMax = draw([300, 600, 1200])
-        sharedKeys = draw([1, 2, 4, 8])
-        ownKeys = draw([1, 2, 4, 8])
-        self.siblingKeys = siblingKeys
-        self.valueSizeMax = min(valueSizeMax, 4096)
+    init(_ random: inout SeededRandom) {
+        (clients, depth) = (random.pick([1, 1, 2, 3]), random.pick([4, 20, 20, 100, 400]))
+        (burstMax, commandsMax) = (random.pick([2, 8, 30, 400]), random.pick([300, 600, 1200]))
+        (sharedKeys, ownKeys) = (random.pick([1, 2, 4, 8]), random.pick([1, 2, 4, 8]))
     }
 }

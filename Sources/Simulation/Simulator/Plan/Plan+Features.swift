@@ -44,8 +44,8 @@ extension Plan {
         options.keyEventClasses = [.keyeventChannel, .expired, .evicted]
         // A transaction takes several round trips, and waits for others.
         options.consistency.timeoutMs = 1000
-        options.weather.messageMs = min(options.weather.messageMs, 10)
-        options.weather.keepsOrder = true
+        options.profile.messageMs = min(options.profile.messageMs, 10)
+        options.profile.keepsOrder = true
         healthySteps = Int.random(in: 0...200, using: &random)
         if random.oneIn(8) { options.bounds.bulkKeys = Int.random(in: 1...2, using: &random) }
         options.jobs.pageRecordsMax = random.oneIn(2) ? 2 : 100
@@ -56,7 +56,7 @@ extension Plan {
     mutating func keepToSessions(_ random: inout SeededRandom) {
         (options.featureLevel, options.announcesSpace) = (.highest, true)
         addWorkloads(&random)
-        (sessions, pipelines, hasScans) = (0, nil, false)
+        (stringClients, pipelines, hasScans) = (0, nil, false)
         hasOnlySessions = true
         workloads?.clients = 8
     }
@@ -78,9 +78,9 @@ extension Plan {
         options = ClusterOptions(seed: options.seed, hasDetectors: true, comparesTrees: true)
         keepToSessions(&random)
         options.drawRoomy(&random)
-        (flushesAndReshapes, movesPartitions) = (false, random.oneIn(2))
+        (reshapesWhenEmpty, movesPartitions) = (false, random.oneIn(2))
         wishes = Reshaping.Wish.allCases + [.join, .leave]
-        stepMsMax = 2 * options.weather.messageMs + 4
+        stepMsMax = 2 * options.profile.messageMs + 4
         let pool =
             Feature.mains.filter { ![.jobs, .leases, .caches].contains($0) } + [
                 .registers, .transfers,
@@ -119,7 +119,7 @@ extension Plan {
 
     private mutating func drawStalls(_ random: inout SeededRandom) {
         (options.nodes, options.n, options.shards) = (random.pick([3, 3, 4]), 3, 1)
-        (options.weather.messageMs, options.consistency.timeoutMs) = (10, 1000)
+        (options.profile.messageMs, options.consistency.timeoutMs) = (10, 1000)
         workloads?.features = [random.pick([.counters, .counters, .counters, .queues])]
         workloads?.modes = [.ordered]
         (faults, faultOneIn, movesPartitions) = ([.processStall], 10, false)
@@ -150,7 +150,7 @@ extension Plan {
         faults = pool.filter { _ in random.oneIn(3) } + spec.faults + spec.faults
         (healthySteps, steps, faultOneIn) = (0, 400, Int.random(in: 8...40, using: &random))
         options.consistency.timeoutMs = 1000
-        options.weather.keepsOrder = !random.oneIn(3)
+        options.profile.keepsOrder = !random.oneIn(3)
     }
 
     private mutating func drawHealthyLogs(_ random: inout SeededRandom) {
@@ -169,14 +169,14 @@ extension ClusterOptions {
     /// Draws a small cluster in which no queue is tight and no timeout short.
     mutating func drawRoomy(_ random: inout SeededRandom) {
         func draw<Value>(_ values: Value...) -> Value {
-            values[Int.random(in: values.indices, using: &random)]
+            random.pick(values)
         }
         (featureLevel, confirmsEpoch, control.settleNs) = (.highest, true, 0)
         (nodes, n, shards) = (draw(2, 3, 3, 3, 4, 5, 6), draw(1, 2, 3, 3, 3, 3, 5), draw(1, 1, 2))
         acknowledgesDurable = draw(true, true, false)
         (cacheBytesMax, purgeRestMs) = (draw(800, 1 << 20), draw(300, 60_000))
         bounds = Bounds(inlineCells: draw(1, nil))
-        weather = Weather(
+        profile = FaultProfile(
             messageMs: draw(1, 3, 10), passMs: draw(0, 1, 3), loadMs: draw(0, 3),
             syncMs: draw(0, 3, 20), keepsOrder: true)
         var quorums = Quorums()

@@ -25,14 +25,13 @@ extension Plan {
         for fault in [Fault.blackoutAfterRead, .isolationAfterRead] where faults.contains(fault) {
             faults += [fault, fault]
         }
-        faultOneIn = [3, 6, 12, 30][Int.random(in: 0..<4, using: &random)]
+        faultOneIn = random.pick([3, 6, 12, 30])
         drawPurgeRest(&random)
         // After a flush, purges wait for as long as clocks may drift: mostly idle time.
         if faults.contains(.flush), options.seed % 4 != 0 { options.driftMsMax = 1000 }
         hasScans = hasScans || random.oneIn(2)
         if pipelines == nil, random.oneIn(4 * oneIn) {
-            pipelines = PipelinePlan(
-                &random, valueSizeMax: options.valueSizeMax, siblingKeys: keysPerKind)
+            pipelines = PipelinePlan(&random)
         }
         movesPartitions = kind == .moves || !random.oneIn(kind == .pipelines ? 2 : 4)
         wishes = Reshaping.Wish.allCases.filter { _ in !random.oneIn(3) }
@@ -44,10 +43,10 @@ extension Plan {
                 electionNsMax: 600_000_000, chunkNs: 200_000_000)
         }
         limitCost()
-        lulls = (0..<[0, 1, 1, 1, 2][Int.random(in: 0..<5, using: &random)]).map { _ in
+        lulls = (0..<random.pick([0, 1, 1, 1, 2])).map { _ in
             Int.random(in: steps / 10...steps * 2 / 3, using: &random)
         }
-        flushesAndReshapes = flushesAndReshapes && random.oneIn(2)
+        reshapesWhenEmpty = reshapesWhenEmpty && random.oneIn(2)
     }
 
     /// Many small runs find more than a few large ones, and lulls add steps of their own.

@@ -34,14 +34,14 @@ extension Plan {
             messageSizeMax: random.pick([1, 1, 256 << 10]),
             inFlightMax: random.pick([1, 1, 8]), logEntriesMax: random.pick([4, 16, 128, 128]),
             chunkSize: random.pick([300, 256 << 10]))
-        options.weather.messageMs = random.pick([1, 5, 20, 60])
-        options.weather.passMs = random.pick([0, 1, 5])
-        options.weather.syncMs = random.pick([0, 3, 20, 60])
+        options.profile.messageMs = random.pick([1, 5, 20, 60])
+        options.profile.passMs = random.pick([0, 1, 5])
+        options.profile.syncMs = random.pick([0, 3, 20, 60])
         keyspaces = KeyspacePlan(seed: seed, replicas: min(options.n, options.nodes))
-        sessions = 0
+        stringClients = 0
         keysPerKind = 1
-        skewTenths = 0
-        flushesAndReshapes = false
+        keySkew = 0
+        reshapesWhenEmpty = false
         steps = random.pick([300, 600, 900])
         stepMsMax = random.pick([10, 20, 40])
         let often = Int.random(in: 2...6, using: &random)

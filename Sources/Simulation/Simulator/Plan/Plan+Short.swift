@@ -10,6 +10,8 @@ extension Plan {
         let kind = RunKind(of: options.seed)
         (options.partitions, options.skipsIdleTicks) = (64, true)
         if !random.oneIn(3) { options.shards = 1 }
+        // A search has few kinds of clients anyway, and needs its steps.
+        if spec.isBugSearch { return }
         if isRaftOnly { return steps /= 3 }
         if kind != .moves, !random.oneIn(3) { removeMoves() }
         guard spec.isFullMix else {
@@ -17,7 +19,7 @@ extension Plan {
         }
         (healthySteps, steps) = (healthySteps / 16, Int.random(in: 60...100, using: &random))
         lulls = random.oneIn(8) ? [steps / 2] : []
-        flushesAndReshapes = flushesAndReshapes && random.oneIn(4)
+        reshapesWhenEmpty = reshapesWhenEmpty && random.oneIn(2)
         hasScans = hasScans && (kind == .flushes || random.oneIn(3))
         keysPerKind = min(keysPerKind, 2)
         pipelines?.commandsMax /= 3
@@ -29,13 +31,13 @@ extension Plan {
     }
 
     mutating func removeMoves() {
-        movesPartitions = false
+        (movesPartitions, reshapesWhenEmpty) = (false, false)
         // Only `Reshaping` follows a keyspace's change of n.
         keyspaces.replicaRange = nil
     }
 
     private mutating func keepFewSessions(_ random: inout SeededRandom) {
-        (sessions, keysPerKind, pipelines, hasCollections) = (1, 1, nil, false)
+        (stringClients, keysPerKind, pipelines, hasCollections) = (1, 1, nil, false)
         workloads?.features = Array(Feature.allCases.shuffled(using: &random).prefix(2))
         workloads?.modes = [random.pick([.ordered, .ordered, .linearizable, .available])]
     }

@@ -17,10 +17,10 @@ struct Plan {
     var random = SeededRandom(seed: 0)
     var options = Cluster.Options()
     var keyspaces: KeyspacePlan
-    var sessions: Int
+    var stringClients: Int
     var keysPerKind: Int
-    /// Zipf's exponent, in tenths: 0 asks for all keys alike.
-    var skewTenths: Int
+    /// A key's number is the lowest of so many draws and one more.
+    var keySkew: Int
     var steps: Int
     /// The longest time between two steps, in ms.
     var stepMsMax: Int
@@ -32,16 +32,14 @@ struct Plan {
     var faults: [Fault]
     /// One step in so many brings a fault.
     var faultOneIn: Int
-    /// Whether the run goes on with a flush and changes of the members.
-    var flushesAndReshapes: Bool
+    /// Whether the cluster is emptied during the faults, and members then join and leave.
+    var reshapesWhenEmpty: Bool
     /// Clients that send many commands at once; nil for none.
     var pipelines: PipelinePlan?
     /// Whether members come and go meanwhile.
     var movesPartitions = false
     /// What admins may want then; nil for the usual.
     var wishes: [Reshaping.Wish]?
-    /// Whether an admin flushes right after each crash.
-    var flushesAfterCrashes = false
     /// Whether a client scans and exports.
     var hasScans = false
     /// Whether there are clients of collections.
@@ -97,7 +95,11 @@ struct Plan {
         drawRegions()
         drawConsumer()
         if hasCollections { options.featureLevel = .highest }
-        pipelines?.usesSeveralKeys = options.mode == .available
+        if spec.needs.contains(.emptyCluster) { reshapesWhenEmpty = true }
+        if reshapesWhenEmpty {
+            if !movesPartitions { (movesPartitions, wishes) = (true, []) }
+            options.driftMsMax = 1000
+        }
         self.random = random
     }
 
@@ -123,11 +125,11 @@ struct Plan {
         if random.oneIn(8) { options.inFlightMax = random.pick([Self.boundTight, 2]) }
         if random.oneIn(8) { options.parkedMax = random.pick([Self.boundTight, 2]) }
         options.waitMsMax = random.pick([0, 10, 20, 50])
-        options.weather = Weather()
-        options.weather.messageMs = random.pick([0, 2, 10, 30])
-        options.weather.passMs = random.pick([0, 1, 5])
-        options.weather.loadMs = random.pick([0, 0, 5])
-        options.weather.syncMs = random.pick([0, 3, 30])
+        options.profile = FaultProfile()
+        options.profile.messageMs = random.pick([0, 2, 10, 30])
+        options.profile.passMs = random.pick([0, 1, 5])
+        options.profile.loadMs = random.pick([0, 0, 5])
+        options.profile.syncMs = random.pick([0, 3, 30])
         let replicas = min(options.n, options.nodes)
         let majority = replicas / 2 + 1
         let timeoutMs = random.pick([60, 100, 300]) as UInt32
@@ -153,16 +155,16 @@ struct Plan {
         }
         if spec.needs.contains(.longTimeouts) { consistency.timeoutMs = 1200 }
         options.consistency = consistency
-        sessions = Int.random(in: 2...8, using: &random)
+        stringClients = Int.random(in: 2...8, using: &random)
         keysPerKind = Int.random(in: 1...6, using: &random)
-        skewTenths = random.pick([0, 8, 10, 15])
+        keySkew = random.pick([0, 1, 1, 2])
         steps = random.pick([150, 250, 250, 400])
         stepMsMax = random.pick([5, 10, 20])
         faults = Self.drawFaults(RunKind(of: seed), &random)
         let count = max(2, faults.count / 2)
         for trigger in spec.faults { faults += [Fault](repeating: trigger, count: count) }
         faultOneIn = random.pick([4, 8, 15, 40])
-        flushesAndReshapes = random.oneIn(4)
+        reshapesWhenEmpty = spec.isFullMix && random.oneIn(4)
         options.valueSizeMax = random.pick([16 << 20, 1000, 4096])
         if random.oneIn(8) { options.mailboxMax = random.pick([20, 100]) }
         drawBounds(&random)
@@ -175,11 +177,7 @@ struct Plan {
         if spec.needs.contains(.quickPurges) { options.purgeRestMs = 100 }
         if spec.needs.contains(.longRun) { (steps, stepMsMax, faultOneIn) = (800, 20, 60) }
         if spec.needs.contains(.pauses) {
-            (wishes, keysPerKind, skewTenths) = ([.join, .pause, .pause], 12, 0)
-        }
-        if spec.needs.contains(.missedFlushes) {
-            (flushesAfterCrashes, steps) = (true, 400)
-            (options.driftMsMax, options.weather.messageMs) = (1000, 30)
+            (wishes, keysPerKind, keySkew) = ([.join, .pause, .pause], 12, 0)
         }
         if spec.needs.contains(.contests) { keepToContests() }
         if movesPartitions { drawMoves(seed, spec.needs) }
@@ -196,19 +194,18 @@ struct Plan {
         keyspaces.allowReplicas(
             least...max(least, min(options.nodes, options.n + 2)),
             isTight: needs.contains(.tightQuorums) || needs.isEmpty && seed % 3 == 0)
-        flushesAndReshapes = false
+        reshapesWhenEmpty = false
     }
 
     private mutating func suit(_ kind: RunKind, _ random: inout SeededRandom) {
         hasScans = kind == .flushes || kind == .moves
         if kind == .moves {
-            (movesPartitions, flushesAndReshapes) = (true, false)
+            (movesPartitions, reshapesWhenEmpty) = (true, false)
             let waitsNs: [UInt64?] = [0, 0, 300_000_000, nil]
-            options.control.settleNs = waitsNs[Int.random(in: waitsNs.indices, using: &random)]
+            options.control.settleNs = random.pick(waitsNs)
         }
         if kind == .pipelines {
-            pipelines = PipelinePlan(
-                &random, valueSizeMax: options.valueSizeMax, siblingKeys: keysPerKind)
+            pipelines = PipelinePlan(&random)
         }
     }
 
@@ -216,15 +213,15 @@ struct Plan {
     private mutating func focus(on triggers: [Fault], _ random: inout SeededRandom) {
         faults = triggers + triggers + faults.shuffled(using: &random).prefix(1)
         faultOneIn = min(faultOneIn, 15)
-        (sessions, keysPerKind, flushesAndReshapes) = (8, min(keysPerKind, 2), false)
+        (stringClients, keysPerKind, reshapesWhenEmpty) = (8, min(keysPerKind, 2), false)
     }
 
     /// Nobody else does anything, and all that matters is how many contests there are.
     private mutating func keepToContests() {
-        sessions = 0
+        stringClients = 0
         pipelines?.clients = 0
         steps *= 4
-        flushesAndReshapes = false
+        reshapesWhenEmpty = false
     }
 
     private mutating func drawBounds(_ random: inout SeededRandom) {
@@ -239,22 +236,22 @@ struct Plan {
     private mutating func drawApart(_ seed: UInt64) {
         var apart = SeededRandom(seed: ~seed)
         if apart.oneIn(6) {
-            options.bounds.heavyWork = [1, 400, 3000].randomElement(using: &apart)
+            options.bounds.heavyWork = apart.pick([1, 400, 3000])
         }
-        if apart.oneIn(6) { options.bounds.endings = [1, 3].randomElement(using: &apart) }
+        if apart.oneIn(6) { options.bounds.endings = apart.pick([1, 3]) }
         if apart.oneIn(5) { faults.append(.isolationAfterRead) }
         if RunKind(of: seed) == .flushes, apart.oneIn(2) { faults.append(.flushAtReturn) }
         drawPurgeRest(&apart)
         // Who knows more of a key cannot be told, as after many writes.
         if apart.oneIn(2) { options.bounds.guessesWildly = true }
         if apart.oneIn(3) { options.bounds.refinesTrees = true }
-        options.bounds.inlineCells = [1, 1, 2, 4, 32].randomElement(using: &apart)
+        options.bounds.inlineCells = apart.pick([1, 1, 2, 4, 32])
         if options.bounds.inlineCells == 2 { options.bounds.loopBytes = 256 }
     }
 
     mutating func drawPurgeRest(_ random: inout SeededRandom) {
         if random.oneIn(2) {
-            options.purgeRestMs = [600, 1500].randomElement(using: &random) ?? 600
+            options.purgeRestMs = random.pick([600, 1500])
         }
         // Longer than any message is on its way.
         if faults.contains(.stragglers) { options.purgeRestMs = max(options.purgeRestMs, 4000) }
@@ -312,7 +309,7 @@ struct Plan {
             + "r \(options.consistency.r), w \(options.consistency.w), "
             + "pr \(options.consistency.pr), pw \(options.consistency.pw), "
             + "keyspaces \(keyspaces.text), actors \(options.contextActorsMax), "
-            + "sessions \(sessions), pipelines \(pipelines?.clients ?? 0)"
+            + "string clients \(stringClients), pipelines \(pipelines?.clients ?? 0)"
             + "\(hasCollections ? ", collections" : "")"
             + (workloads.map {
                 ", workloads \($0.features.map(\.rawValue)) \($0.modes.map(\.rawValue))"

@@ -48,7 +48,7 @@ public struct RunSpec: Sendable {
     /// key and time limits cannot be checked, so some of its seeds get an emphasis.
     func resolved(seed: UInt64) -> RunSpec {
         var spec = self
-        if seed.isMultiple(of: Self.longOneIn) { spec.isLong = true }
+        if seed.isMultiple(of: Self.longOneIn), !isBugSearch { spec.isLong = true }
         guard isFullMix, RunKind(of: seed) == .data else { return spec }
         switch seed % 7 {
         case 0: spec.needs = [.races]

@@ -25,9 +25,9 @@ struct CutPhase {
     ///
     /// - Parameter stepSessions: called at each step, unless nodes restart.
     func run(_ random: inout SeededRandom, stepSessions: () -> Void) -> Int {
-        let (cluster, weather) = (scene.cluster, scene.cluster.weather)
-        defer { cluster.weather = weather }
-        cluster.weather = Weather(messageMs: 1, passMs: 1, syncMs: 3, keepsOrder: true)
+        let (cluster, profile) = (scene.cluster, scene.cluster.profile)
+        defer { cluster.profile = profile }
+        cluster.profile = FaultProfile(messageMs: 1, passMs: 1, syncMs: 3, keepsOrder: true)
         let fault = RegionFault.ofNetwork.randomElement(using: &random) ?? .cut
         let restarts = (fault == .cut || fault == .silence) && random.oneIn(2)
         var numbers: [UInt64] = []
@@ -38,7 +38,8 @@ struct CutPhase {
                 cluster.wait(ms: Self.stepMs)
             }
         }
-        // What was sent or written in the former weather ends, and then the regions share the sets.
+        // What was sent or written under the former profile ends, and then the regions share the
+        // sets.
         cluster.wait(ms: 200)
         run(ms: 300)
         faults.begin(fault, at: Int.random(in: layout.sizes.indices, using: &random))

@@ -40,15 +40,21 @@ final class HotKey {
         let shards = cluster.shards
         // A flush moves timestamps ahead, and a purge waits for the clock to pass them.
         let aheadMs = shards.map(\.plane.maintenanceStatus.stampsAheadMs).max() ?? 0
-        guard UInt64(cluster.options.purgeRestMs) + aheadMs < Self.purgeMsMax / 3, !scene.mayPrune
-        else { return false }
+        guard UInt64(cluster.options.purgeRestMs) + aheadMs < Self.purgeMsMax / 3 else {
+            return false
+        }
+        let key = ObjectKey(Array(Self.deleted.utf8))
+        guard !scene.prunedPartitions.contains(cluster.partitioning.partition(of: key.position))
+        else {
+            scene.shares.noteExcuse(.contextPruned, .tombstonesGo, count: 1)
+            return false
+        }
         for command in ["SADD \(Self.deleted) e", "DEL \(Self.deleted)"] {
             guard let number = submit(command),
                 cluster.wait(msMax: 2000, until: { cluster.clients[number].reply != nil }),
                 cluster.clients[number].reply == .integer(1)
             else { return false }
         }
-        let key = ObjectKey(Array(Self.deleted.utf8))
         if !cluster.wait(msMax: Self.purgeMsMax, stepMs: 100, until: { cluster.graves[key] != nil })
         {
             let reasons = shards.flatMap(\.plane.maintenanceStatus.heldBack).prefix(4)

@@ -61,9 +61,10 @@ extension Plan {
         options.consistency = options.consistency.among(options.n)
         options.consistency.timeoutMs = max(
             options.consistency.timeoutMs, UInt32(8 * layout.delayMs + 100))
-        // Keyspaces cannot have an n of their own, and the second part assumes one replica set.
+        // Keyspaces cannot have an n of their own, and emptying the cluster assumes one replica
+        // set.
         keyspaces = KeyspacePlan(seed: options.seed, replicas: options.n)
-        flushesAndReshapes = false
+        reshapesWhenEmpty = false
         if !hasOnlySessions, random.oneIn(3) { options.bounds.lingering = 8 }
         if options.bounds.lingering ?? .max < 8 { plan.hasHotKey = false }
         // Each write and comparison costs two or three times as much.

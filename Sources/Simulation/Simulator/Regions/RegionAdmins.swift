@@ -137,7 +137,7 @@ final class RegionAdmins {
         if !layout.roams(.sessions), !layout.hasRegionKeys || random.oneIn(4) {
             return .region(.setDefaultScope(scope))
         }
-        guard random.oneIn(2), let kind = StringClients.Kind.allCases.randomElement(using: &random)
+        guard random.oneIn(2), let kind = StringKey.allCases.randomElement(using: &random)
         else {
             let key = ObjectKey(RegionKey.changing.prefix)
             return .setKeyspace(

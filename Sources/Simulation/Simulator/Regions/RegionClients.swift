@@ -11,22 +11,19 @@ internal import MartletRESP
 /// repetition is acknowledged, a client in another region reads the set.
 final class RegionClients {
     private static let keysPerKind = 2
-    private static let timeoutNs: UInt64 = 1_500_000_000
-    private static let recentMax = 3
 
     private let cluster: Cluster
     private let majority: Quorum
     private var random: SeededRandom
     /// By client.
     private var open: [UInt64?]
-    /// By key. Looked up and never iterated.
-    private var recent: [String: [String]] = [:]
-    private var serial = 0
+    private var commands: CommandGenerator
     private var repeatedRemovals: [(number: UInt64, key: String, region: Int)] = []
     private let regionCount: Int
 
     init(_ cluster: Cluster, _ layout: RegionLayout, usesNumbers: Bool, seed: UInt64) {
         (self.cluster, random) = (cluster, SeededRandom(seed: seed))
+        commands = CommandGenerator(cluster.options, &random)
         regionCount = layout.sizes.count
         majority = usesNumbers ? .number(cluster.options.n / 2 + 1) : .quorum
         open = Array(repeating: nil, count: 2 * (layout.sizes.count + (layout.hasWitness ? 1 : 0)))
@@ -42,9 +39,9 @@ final class RegionClients {
                 let node = drawNode(in: client / 2)
             else { return nil }
             let key = kind.name("\(Int.random(in: 0..<Self.keysPerKind, using: &random))")
-            let command = drawCommand(on: key)
+            let command = commands.draw(.regionSets, on: Array(key.utf8))
             open[client] = cluster.submit(command, at: node, quorums(for: kind))
-            if kind == .each, command.hasPrefix("SREM") {
+            if kind == .each, command[0] == Array("SREM".utf8) {
                 let number = cluster.submit(command, at: node, quorums(for: kind))
                 repeatedRemovals.append((number, key, client / 2))
             }
@@ -74,21 +71,6 @@ final class RegionClients {
     }
 
     private func hasEnded(_ number: UInt64) -> Bool {
-        let request = cluster.clients[number]
-        return request.reply != nil || request.isLost
-            || cluster.timeNs > request.atNs + Self.timeoutNs
-    }
-
-    private func drawCommand(on key: String) -> String {
-        switch (Int.random(in: 0..<10, using: &random), recent[key]?.randomElement(using: &random))
-        {
-        case (0...3, _): return "SMEMBERS \(key)"
-        case (4...5, let old?): return "SREM \(key) \(old)"
-        case (6, let old?): return "SADD \(key) \(old)"
-        default:
-            serial += 1
-            recent[key] = recent[key, default: []].suffix(Self.recentMax - 1) + ["e\(serial)"]
-            return "SADD \(key) e\(serial)"
-        }
+        !cluster.clients.isAwaited(number, nowNs: cluster.timeNs)
     }
 }

@@ -17,7 +17,7 @@ final class RegionFaults {
     /// Long enough for the failure detector's verdict.
     private static let longMsMax = 5000
     private static let shortMsMax = 800
-    /// With the `Weather`'s, a message still takes less than the shortest `purge-rest`.
+    /// With the `FaultProfile`'s, a message still takes less than the shortest `purge-rest`.
     private static let slowMs = 200
     private static let restartMsMax = 400
 

@@ -8,7 +8,7 @@ internal import MartletPlacement
 struct RegionLayout {
     /// Ascending: if one kind of client uses all regions, so do the earlier kinds.
     enum ClientKind: Comparable {
-        /// Those of `StringClients` and `CollectionClients`. Their writes merge.
+        /// Those of strings and collections in `KeyClients`. Their writes merge.
         case singleKeys
         /// Sessions, pipelines and scans. Their checkers need one replica set for each key.
         case sessions

@@ -73,7 +73,7 @@ extension Scene {
     /// Whether clients of several regions use the key, and it has been local.
     func hasSeparateQuorums(_ key: ObjectKey) -> Bool {
         guard let layout = cluster.options.regions else { return false }
-        let isOfSingleKeys = StringClients.Kind(of: key) != nil || CollectionKey(key) != nil
+        let isOfSingleKeys = StringKey(of: key) != nil || CollectionKey(key) != nil
         guard key.bytes.first == Renewals.letter || isOfSingleKeys && layout.roams(.singleKeys)
         else { return false }
         return cluster.epochs.contains { $0.isLocal(key) }

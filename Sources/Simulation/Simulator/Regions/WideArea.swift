@@ -1,6 +1,6 @@
 internal import MartletEssentials
 
-/// The network between regions. Its delay and faults come on top of the `Weather`.
+/// The network between regions. Its delay and faults come on top of the `FaultProfile`.
 struct WideArea {
     /// Bytes of the frames that were sent between regions.
     struct Traffic {

@@ -38,7 +38,7 @@ extension Exercise {
         }
         for child in cluster.allCounters.flatMap({ Mirror(reflecting: $0).children }) {
             guard let name = child.label, let count = child.value as? UInt64 else { continue }
-            engine.add(Self.reportedNames[name] ?? name, Int(count))
+            engine.add(name, Int(count))
         }
         engine.add("elections", cluster.electionCount)
         for promise in Agreement.Promise.allCases {
@@ -54,7 +54,7 @@ extension Exercise {
             if scene.shares.isJudged(operation.number) {
                 acknowledgedAndJudged += 1
             } else {
-                excuses.add("nobody: \(operation.name)")
+                excuses.add("unchecked: \(operation.name)")
             }
         }
     }
@@ -86,10 +86,4 @@ extension Exercise {
         fullyChecked.add(name, isChecked ? 1 : 0)
     }
 
-    /// The JSON fields of counters whose properties have other names.
-    private static let reportedNames = [
-        "fallbackCommands": "standIns", "fallbackWrites": "standInWrites",
-        "keysCleanedUp": "keysShed", "recordsRepaired": "recordsHealed",
-        "treeRequests": "treeQuestions",
-    ]
 }

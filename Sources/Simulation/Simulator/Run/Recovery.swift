@@ -37,7 +37,7 @@ struct Recovery {
         guard !scene.isBroken else { return }
         // All TTLs end, by every clock.
         let errorMs = min(UInt64(cluster.clockErrors.spreadMs), Self.clocksMs)
-        cluster.wait(ms: max(errorMs + UInt64(StringClients.lifeMsMax), Self.overloadMs))
+        cluster.wait(ms: max(errorMs + UInt64(CommandGenerator.ttlMsMax), Self.overloadMs))
         if isUnverifiedAlone { cluster.wait(ms: Self.listeningMs) }
         guard comesToRest() else { return }
         // A write that was just acknowledged may still be on its way to other replicas.
@@ -58,16 +58,20 @@ struct Recovery {
             guard cluster.sweepExpired() else { break }
             cluster.wait(ms: 50)
         }
-        // A fetch whose request was lost pins its entry until it times out.
-        cluster.wait(msMax: Self.restMsMax, stepMs: 100) {
-            cluster.shards.allSatisfy(\.plane.leftovers.isEmpty)
-        }
+        awaitEmptyQueues()
         if comesToRest() { scanner.countKeys() }
+    }
+
+    /// A fetch whose request was lost pins its entry until it times out.
+    func awaitEmptyQueues() {
+        cluster.wait(msMax: Self.restMsMax, stepMs: 100) {
+            cluster.shards.allSatisfy { $0.plane.leftovers.isEmpty && $0.plane.inFlightCount == 0 }
+        }
     }
 
     @discardableResult
     func reconnects() -> Bool {
-        scene.wait(.everybodyIsSeen, msMax: Self.reconnectMsMax) {
+        scene.wait(.allReachable, msMax: Self.reconnectMsMax) {
             if !areAllAlive { return "a member is suspected or declared dead" }
             if !cluster.mail.areAllInReach { return "two members are not connected" }
             return cluster.governance.areClocksSound ? nil : "a member distrusts its clock"
@@ -105,15 +109,19 @@ struct Recovery {
         guard cluster.options.comparesTrees, cluster.options.purgeRestMs < Self.purgingMsMax,
             !isUnverifiedAlone
         else { return }
-        guard !scene.mayPrune else {
-            return scene.shares.noteExcuse(.contextPruned, .tombstonesGo, count: 1)
-        }
         // A purge waits until the clock has passed the timestamps, which a flush moves ahead.
         var waitedMs = -Int(cluster.shards.map(\.plane.maintenanceStatus.stampsAheadMs).max() ?? 0)
-        while let left = cluster.members.first(where: \.disk.hasTombstones) {
+        let pruned = scene.prunedPartitions
+        scene.shares.noteExcuse(.contextPruned, .tombstonesGo, count: pruned.count)
+        func hasTombstones(_ node: Machine) -> Bool {
+            node.disk.tombstones.contains {
+                !pruned.contains(cluster.partitioning.partition(of: $0))
+            }
+        }
+        while let left = cluster.members.first(where: hasTombstones) {
             guard waitedMs < Self.purgingMsMax else {
                 let obstacles = cluster.shards.flatMap(\.plane.maintenanceStatus.heldBack).prefix(4)
-                return scene.fail(.tombstonesGo, "\(left.name) has some left: \(obstacles)")
+                return scene.fail(.tombstonesGo, "\(left.name) still has tombstones: \(obstacles)")
             }
             cluster.sweepAll()
             // A tombstone that its leader lacks needs anti-entropy, and restarts reset its period.
@@ -151,26 +159,24 @@ struct Recovery {
     private func compareOnce() -> Bool {
         let starts = cluster.members.map { (node: $0, ns: cluster.now($0.index).monotonicNs) }
         hurryRepair()
-        let isDone = cluster.wait(msMax: Self.comparingMsMax, stepMs: 50) {
-            starts.allSatisfy { node, ns in
-                node.process?.shards.allSatisfy {
-                    $0.plane.maintenanceStatus.hasCompared(sinceNs: ns)
-                } ?? false
+        var left: [(partition: PartitionID, peer: NodeNumber)] = []
+        var excusedCount = 0
+        let dueNs = cluster.timeNs + Self.restMsMax * 1_000_000
+        cluster.wait(msMax: Self.comparingMsMax, stepMs: 50) {
+            let all = starts.flatMap { node, ns in
+                (node.process?.shards ?? []).flatMap {
+                    $0.plane.maintenanceStatus.uncompared(sinceNs: ns)
+                }
             }
+            let pruned = cluster.timeNs < dueNs ? [] : scene.prunedPartitions
+            left = all.filter { !pruned.contains($0.partition) }
+            excusedCount = all.count - left.count
+            return left.isEmpty
         }
-        guard !isDone, !cluster.isBroken else { return isDone }
-        let left = starts.flatMap { node, ns in
-            (node.process?.shards ?? []).flatMap {
-                $0.plane.maintenanceStatus.uncompared(sinceNs: ns)
-            }.map { "\(node.name): \($0)" }
-        }
-        // Pruned contexts may differ until the next write.
-        guard !scene.mayPrune else {
-            scene.shares.noteExcuse(.contextPruned, .replicasCompare, count: left.count)
-            return true
-        }
+        scene.shares.noteExcuse(.contextPruned, .repairFinishes, count: excusedCount)
+        guard !left.isEmpty, !cluster.isBroken else { return left.isEmpty }
         cluster.observer?(.compared)
-        scene.fail(.replicasCompare, "\(left.count) still differ: \(left.prefix(4))")
+        scene.fail(.repairFinishes, "\(left.count) still differ: \(left.prefix(4))")
         return false
     }
 
@@ -187,14 +193,14 @@ struct Recovery {
     private func readEverything() {
         let nodes = cluster.members.map(\.index)
         for key in scene.history.keys {
-            let one = nodes[Int.random(in: 0..<nodes.count, using: &scene.random)]
+            let one = scene.random.pick(nodes)
             // Where contexts are cut, what was replaced may come back as a sibling when replicas
             // meet: then it takes more than one read.
             // A read of a local key repairs only its own region.
             let others = (cluster.options.regions?.sizes.indices ?? 0..<0)
                 .filter { $0 != cluster.region(of: one) }
                 .compactMap { cluster.members(in: $0).first?.index }
-            for node in scene.mayPrune ? nodes : [one] + others {
+            for node in scene.mayBePruned(key) ? nodes : [one] + others {
                 check([cluster.submit(Self.read(key, by: "DGET"), at: node, allReplicas)])
             }
             guard !scene.isBroken else { return }
@@ -234,7 +240,7 @@ struct Recovery {
                 check([retry], mayDiscoverLoss: false)
                 continue
             }
-            scene.fail(.everythingWorksAgain, "\(Text.show(request.words[1])): \(text)")
+            scene.fail(.availability, "\(Text.show(request.words[1])): \(text)")
         }
     }
 

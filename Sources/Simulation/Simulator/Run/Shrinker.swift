@@ -42,7 +42,7 @@ public struct Shrinker {
     private mutating func removeClients() throws {
         try attempt(if: plan.pipelines != nil) { $0.pipelines = nil }
         try attempt(if: plan.workloads != nil) { $0.workloads = nil }
-        try attempt(if: plan.sessions > 0) { $0.sessions = 0 }
+        try attempt(if: plan.stringClients > 0) { $0.stringClients = 0 }
         try attempt(if: plan.movesPartitions) { $0.removeMoves() }
         for part in [\Plan.hasCollections, \.hasScans] {
             try attempt(if: plan[keyPath: part]) { $0[keyPath: part] = false }
@@ -58,7 +58,7 @@ public struct Shrinker {
         }
         try attempt(if: plan.workloads?.clients ?? 0 > 2) { $0.workloads?.clients -= 2 }
         try attempt(if: plan.pipelines?.commandsMax ?? 0 > 1) { $0.pipelines?.commandsMax /= 2 }
-        try attempt(if: plan.sessions > 1) { $0.sessions /= 2 }
+        try attempt(if: plan.stringClients > 1) { $0.stringClients /= 2 }
         try attempt(if: plan.keysPerKind > 1) { $0.keysPerKind = 1 }
     }
 

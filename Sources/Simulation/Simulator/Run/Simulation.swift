@@ -21,14 +21,13 @@ final class Simulation {
     private let workloads: [any Workload]
     private let faults: FaultMaker
     private let raftFaults: RaftFaults?
+    private let clients: KeyClients
     private let keyspaces: KeyspaceAdmins
+    private let reshaping: Reshaping?
     private let sessions: SessionWorkloads?
     private let regions: RegionRun?
     private let recovery: Recovery
-    /// These follow single writes, and do not observe the `FlushAndReshapePhase`.
-    private let keyCheckers: [any Checker]
-    private let clusterCheckers: [any Checker]
-    private var lastPhase: FlushAndReshapePhase?
+    private let checkers: [any Checker]
     /// The kinds of faults and actions that happened before the recovery.
     private var happened: Set<String> = []
     private var faultsNs: Range<UInt64> = 0..<0
@@ -38,28 +37,28 @@ final class Simulation {
         let scene = Scene(try Cluster(plan.options))
         (self.plan, self.scene) = (plan, scene)
         let hasKeys = !plan.hasOnlySessions && !plan.isRaftOnly
-        let strings = StringClients(scene, plan, &random)
+        clients = KeyClients(scene, plan, &random)
         faults = FaultMaker(scene, plan, &random)
         keyspaces = KeyspaceAdmins(scene, plan.keyspaces)
-        let pipelines = plan.pipelines.map { Pipelines(scene, $0, &random) }
         let scanner = Scanner(scene, &random)
         sessions = plan.workloads.map {
             SessionWorkloads(scene, $0, GroupChecker(scene, plan), seed: random.next())
         }
-        let reshaping = plan.movesPartitions ? Reshaping(scene, wishes: plan.wishes, &random) : nil
+        reshaping = plan.movesPartitions ? Reshaping(scene, wishes: plan.wishes, &random) : nil
         regions = RegionRun(scene, plan.regions)
         raftFaults = plan.raftFaults.map { RaftFaults(scene, $0, &random) }
         scene.random = random
         let all: [(any Workload)?] = [
-            faults, raftFaults, hasKeys ? keyspaces : nil, strings, pipelines,
+            faults, raftFaults, hasKeys ? keyspaces : nil, clients,
             hasKeys ? Renewals(scene.cluster, plan.spec) : nil,
-            plan.hasCollections ? CollectionClients(scene.cluster) : nil, sessions,
+            sessions,
             plan.hasScans ? scanner : nil, reshaping, Upgrades(scene), regions,
         ]
         workloads = all.compactMap(\.self)
         recovery = Recovery(scene: scene, plan: plan, workloads: workloads, scanner: scanner)
-        keyCheckers = hasKeys ? Self.makeKeyCheckers() : []
-        clusterCheckers = Self.makeClusterCheckers() + (regions?.makeCheckers() ?? [])
+        checkers =
+            (hasKeys ? Self.makeKeyCheckers() : []) + Self.makeClusterCheckers()
+            + (regions?.makeCheckers() ?? [])
         cluster.observer = { [unowned self] in observe($0) }
     }
 
@@ -68,18 +67,18 @@ final class Simulation {
             AcknowledgementChecker(), DurabilityChecker(), ConvergenceChecker(), ReadChecker(),
             CausalityChecker(), RemovalChecker(), MonotonicReadChecker(), CounterChecker(),
             ExpiryChecker(), ContextChecker(), HandoffChecker(), RefusalChecker(), OrderChecker(),
-            GivenUpChecker(), ClockChecker(),
-            MemoryChecker(), StandInChecker(), StampChecker(), ScanChecker(), RepairChecker(),
+            ForwardingChecker(), ClockChecker(),
+            ActorChecker(), FallbackChecker(), StampChecker(), ScanChecker(), RepairChecker(),
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
             MoveChecker(), WatermarkChecker(), RenewalChecker(), RetirementChecker(),
         ]
-        return general + CollectionClients.types.map { CollectionChecker($0) }
+        return general + CollectionKey.types.map { CollectionChecker($0) }
     }
 
     private static func makeClusterCheckers() -> [any Checker] {
         [
             DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
-            FenceChecker(), FlushChecker(), PlainChecker(), TurnChecker(), TreeChecker(),
+            FenceChecker(), FlushChecker(), PlainChecker(), EffectOrderChecker(), TreeChecker(),
             LevelChecker(),
         ]
     }
@@ -89,7 +88,7 @@ final class Simulation {
         let firstEpoch = cluster.epochs.newestEpoch
         let phases =
             [runHealthy, { self.runWithFaults(sinceEpoch: firstEpoch) }, endFaults]
-            + (plan.isRaftOnly ? [checkAgreement] : [recovery.run, check, flushAndReshape])
+            + (plan.isRaftOnly ? [checkAgreement] : [recovery.run, check])
         for phase in phases {
             phase()
             if scene.isBroken { return }
@@ -131,6 +130,7 @@ final class Simulation {
         let startNs = cluster.timeNs
         for number in 0..<plan.steps where !scene.isBroken {
             if plan.lulls.contains(number) { lull() }
+            if plan.reshapesWhenEmpty, number == plan.steps / 3 { reshapeWhenEmpty() }
             step(
                 makesFaults: !plan.quietSteps.contains { $0.contains(number) },
                 msMax: plan.stepMsMax)
@@ -142,15 +142,16 @@ final class Simulation {
     private func endFaults() {
         for workload in workloads { workload.endFaults() }
         cluster.mail.tellOfUnknownPlaces()
-        cluster.weather = Weather(messageMs: min(plan.options.weather.messageMs, 5))
+        cluster.profile = FaultProfile(messageMs: min(plan.options.profile.messageMs, 5))
         // An unlock that overtakes its lock, which TCP rules out, would fail `checkLockTimeouts`.
-        cluster.weather.keepsOrder = plan.workloads?.isRoomy == true
+        cluster.profile.keepsOrder = plan.workloads?.isRoomy == true
     }
 
     private func checkAgreement() {
         raftFaults?.awaitAgreement()
         for workload in workloads where !scene.isBroken { workload.finish() }
-        if !scene.isBroken { observe(.changed) }
+        recovery.awaitEmptyQueues()
+        if !scene.isBroken { observe(.healed) }
     }
 
     private func check() {
@@ -159,13 +160,6 @@ final class Simulation {
         checkLockTimeouts()
         for workload in workloads where !scene.isBroken { workload.check() }
         if !scene.isBroken, !plan.hasOnlySessions { recovery.checkPurge() }
-    }
-
-    private func flushAndReshape() {
-        guard plan.flushesAndReshapes else { return }
-        lastPhase = FlushAndReshapePhase(scene, plan, keyspaces, &scene.random)
-        lastPhase?.run()
-        if !scene.isBroken { observe(.changed) }
     }
 
     // MARK: Steps
@@ -191,6 +185,10 @@ final class Simulation {
 
     private func step(makesFaults: Bool, msMax: Int) {
         for workload in workloads { workload.step(makesFaults: makesFaults) }
+        endStep(msMax: msMax)
+    }
+
+    private func endStep(msMax: Int) {
         scene.health.sample(cluster, scene.damage)
         cluster.wait(ms: UInt64.random(in: 0...UInt64(msMax), using: &scene.random))
     }
@@ -205,6 +203,25 @@ final class Simulation {
             step(makesFaults: false, msMax: 2 * ms / Self.lullSteps)
         }
         if !scene.isBroken { faults.restoreAfterLull() }
+    }
+
+    /// Nodes join and leave under faults after a flush, when partitions change hands at once.
+    private func reshapeWhenEmpty() {
+        faults.endAll()
+        raftFaults?.endFaults()
+        clients.endFaults()
+        scene.flushWithoutOneMember()
+        guard scene.emptyCluster() else { return }
+        for wish in [Reshaping.Wish.join, .leave] {
+            reshaping?.request(wish)
+            for _ in 0..<Self.lullSteps where !scene.isBroken {
+                faults.step(makesFaults: true)
+                keyspaces.step(makesFaults: true)
+                reshaping?.follow()
+                clients.readOnly()
+                endStep(msMax: plan.stepMsMax)
+            }
+        }
     }
 
     /// Nothing hangs in a roomy run, so only a deadlock or a move makes a round give up its lock.
@@ -228,13 +245,8 @@ final class Simulation {
             raftFaults?.spring(trap, at: node, target)
         default: break
         }
-        if lastPhase == nil {
-            for checker in keyCheckers { checker.observe(observation, in: scene) }
-        }
-        for checker in clusterCheckers { checker.observe(observation, in: scene) }
-        if case .answered(let number, let reply) = observation, lastPhase == nil {
-            faults.noteAnswer(number, reply)
-        }
+        for checker in checkers { checker.observe(observation, in: scene) }
+        if case .answered(let number, let reply) = observation { faults.noteAnswer(number, reply) }
     }
 
     var groups: [KeyGroup] { sessions?.groups ?? [] }
@@ -249,10 +261,7 @@ final class Simulation {
     /// What this run has tested.
     var exercise: Exercise {
         var exercise = reports
-        if let lastPhase { exercise.faults.add(lastPhase.made) }
-        for checker in keyCheckers + clusterCheckers {
-            exercise.checks.add(checker.name, checker.cases)
-        }
+        for checker in checkers { exercise.checks.add(checker.name, checker.cases) }
         exercise.pairs = Pairs(happened: happened)
         let groups = groups.filter { $0.calls.contains { faultsNs.contains($0.startNs) } }
         exercise.coverage = Coverage(groups, happened: happened)

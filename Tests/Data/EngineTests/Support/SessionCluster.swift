@@ -16,7 +16,8 @@ struct SessionCluster {
 
     init(nodes: Int = 3, _ change: (inout ClusterOptions) -> Void = { _ in }) throws {
         var options = ClusterOptions(nodes: nodes, hasDetectors: true, featureLevel: .highest)
-        options.weather = Weather(messageMs: 2, passMs: 1, loadMs: 0, syncMs: 1, keepsOrder: true)
+        options.profile = FaultProfile(
+            messageMs: 2, passMs: 1, loadMs: 0, syncMs: 1, keepsOrder: true)
         options.consistency.timeoutMs = 1000
         change(&options)
         cluster = try Cluster(options)

@@ -87,16 +87,8 @@ extension Coordination {
     ) {
         let (request, wait) = (command.request, queues[lane].wait)
         invariant(wait != .nothing, "a lane was left without anything to wait for")
-        if injected(.overtakesWaiting), wait.isForKey,
-            case .done = attempt(command, isCleared: false, Turn(), &store, &context)
-        {
-            return
-        }
-        if injected(.overtakesInTurns), wait == .line(.nextPass),
-            case .done = attempt(command, isCleared: false, Turn(isGranted: true), &store, &context)
-        {
-            return
-        }
+        if injected(.overtakesWaiting), overtakeKeyWait(command, wait, &store, &context) { return }
+        if injected(.overtakesInTurns), overtakeTurn(command, wait, &store, &context) { return }
         guard hasRoom(for: request) else { return rejectAsFull(request, &context) }
         let areAllCleared = queues[lane].commands.last.map { queues.isCleared($0) } ?? false
         let id = queues.add(command, to: lane)
@@ -136,9 +128,7 @@ extension Coordination {
                 queues.clear(lane, through: areWritesHeld ? head : queues[lane].commands.last)
             }
             let step = attempt(command, isCleared: isCleared, turn, &store, &context)
-            if injected(.loadsChangeOrder), turn.handle != nil, case .wait(.nextPass) = step {
-                queues.swapFirstTwo(in: lane)
-            }
+            if injected(.loadsChangeOrder), turn.handle != nil { reorder(lane, after: step) }
             if wait(lane, for: step, &store, &context) { return }
             if command.request.operation.isTransaction { queues.clear(lane, through: nil) }
             turn.isGranted = false
@@ -359,5 +349,33 @@ extension Coordination {
     mutating func replicas(of key: ObjectKey, _ context: inout ShardContext) -> ReplicaSet {
         if !pinnedSlots.isEmpty, let former = pinnedSlots.replicas(of: key) { return former }
         return context.routing.replicas(of: key)
+    }
+}
+
+// MARK: Injected bugs
+
+extension Coordination {
+    private mutating func overtakeKeyWait(
+        _ command: PendingCommand, _ wait: KeyLane.Wait, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard wait.isForKey,
+            case .done = attempt(command, isCleared: false, Turn(), &store, &context)
+        else { return false }
+        return true
+    }
+
+    private mutating func overtakeTurn(
+        _ command: PendingCommand, _ wait: KeyLane.Wait, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard wait == .line(.nextPass),
+            case .done = attempt(command, isCleared: false, Turn(isGranted: true), &store, &context)
+        else { return false }
+        return true
+    }
+
+    private mutating func reorder(_ lane: LaneID, after step: Step) {
+        if case .wait(.nextPass) = step { queues.swapFirstTwo(in: lane) }
     }
 }

@@ -142,9 +142,7 @@ struct LockService: Sendable {
             if $0.owner == lock.owner { ($0.isRecovering, $0.expiresNs) = (true, endNs) }
         }
         context.counters.recoveries += 1
-        if injected(.dropsLocksOfLostDrivers) {
-            return keyLocks.update(on: key) { if $0.owner == lock.owner { $0.expiresNs = 0 } }
-        }
+        if injected(.dropsLocksOfLostDrivers) { return endLease(of: lock.owner, on: key) }
         context.effects.append(.recoverTransaction(id))
     }
 
@@ -172,5 +170,13 @@ struct LockService: Sendable {
         if isDurable { context.syncSoon() }
         let hold = Hold(batch: context.batches.last, isDurable: isDurable)
         context.effects.append(.answer(link, .wrote(id: number, isDurable: isDurable), after: hold))
+    }
+}
+
+// MARK: Injected bugs
+
+extension LockService {
+    private mutating func endLease(of owner: KeyLocks.Owner, on key: ObjectKey) {
+        keyLocks.update(on: key) { if $0.owner == owner { $0.expiresNs = 0 } }
     }
 }

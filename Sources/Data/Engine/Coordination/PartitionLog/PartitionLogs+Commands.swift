@@ -49,9 +49,7 @@ extension PartitionLogs {
         }
         var isServing =
             all[partition.index].state.map { $0.isServing && $0.resignNs == .max } ?? false
-        if injected(.servesBeforeEmptyEntry), all[partition.index].leader?.start == 1 {
-            isServing = true
-        }
+        if injected(.servesBeforeEmptyEntry), isFirstLeader(of: partition) { isServing = true }
         guard isServing else { return .wait(all[partition.index].line) }
         guard request.locking != .exempt else {
             return endStepWithoutLock(command, partition, &queues, &replies, &context)
@@ -207,5 +205,13 @@ extension PartitionLogs {
 extension Request {
     fileprivate var isPartOfSlotTransaction: Bool {
         if case .transaction = origin { true } else { false }
+    }
+}
+
+// MARK: Injected bugs
+
+extension PartitionLogs {
+    private func isFirstLeader(of partition: PartitionID) -> Bool {
+        all[partition.index].leader?.start == 1
     }
 }

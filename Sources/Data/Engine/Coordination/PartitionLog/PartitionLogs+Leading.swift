@@ -43,10 +43,7 @@ extension PartitionLogs {
             all[partition.index].state?.avertedExpiries[index] = expiry
         }
         all[partition.index].state?.pending[key] = (staged.entry.object, index)
-        if injected(.appliesUncommitted), let handle = store.peek(key) {
-            _ = store.merge(
-                Delta(head: staged.entry.object, headRecord: nil), into: handle, .fetched, &context)
-        }
+        if injected(.appliesUncommitted) { applyEarly(staged, &store, &context) }
         return index
     }
 
@@ -198,5 +195,17 @@ extension PartitionLogs {
             all[index].state?.noteCurrent(key)
         }
         return true
+    }
+}
+
+// MARK: Injected bugs
+
+extension PartitionLogs {
+    private func applyEarly(
+        _ staged: StagedObject, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard let handle = store.peek(staged.entry.key) else { return }
+        let delta = Delta(head: staged.entry.object, headRecord: nil)
+        _ = store.merge(delta, into: handle, .fetched, &context)
     }
 }

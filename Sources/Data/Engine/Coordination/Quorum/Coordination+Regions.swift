@@ -66,11 +66,7 @@ extension Coordination {
                 failureSubject: round.failureSubject, pending: local + entry.pending)
         }
         if quorum != nil || !entry.pending.isEmpty { remoteWrites.insert(entry, id: id) }
-        if injected(.countsRemoteHints), entry.pending.count < remote.nodes.count {
-            for node in round.awaitedPrimaries(except: context.routing.node).prefix(1) {
-                noteWritten(id, by: node, isDurable: true, &store, &context)
-            }
-        }
+        if injected(.countsRemoteHints) { countHint(of: id, entry, &store, &context) }
     }
 
     /// Replies to a write command that has changed nothing, once the regions have what it has seen.
@@ -84,11 +80,10 @@ extension Coordination {
         _ object: Object, then reply: Reply, to request: Request, deadlineNs: UInt64,
         _ replicas: ReplicaSet, after hold: Hold, _ context: inout ShardContext
     ) {
-        if injected(.skipsRegionsIfUnchanged) {
-            return respond(to: request.origin, reply, after: hold, &context)
-        }
+        var remote = replicas.remote
+        if injected(.skipsRegionsIfUnchanged) { remote = nil }
         let own = context.routing.node
-        guard let remote = replicas.remote, let quorum = request.regionQuorum(in: replicas),
+        guard let remote, let quorum = request.regionQuorum(in: replicas),
             remote.shortfall(of: quorum, counting: { $0 == own }) != nil
         else { return respond(to: request.origin, reply, after: hold, &context) }
         // A driver would take a refusal to mean that its commit record does not exist.
@@ -265,5 +260,19 @@ extension Coordination {
                 endWait(id, &context)
             }
         }
+    }
+}
+
+// MARK: Injected bugs
+
+extension Coordination {
+    private mutating func countHint(
+        of id: UInt64, _ entry: RemoteWrites.Entry, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard entry.pending.count < entry.replicas.remote?.nodes.count ?? 0,
+            let node = writes.rounds[id]?.awaitedPrimaries(except: context.routing.node).first
+        else { return }
+        fakeAck(of: id, by: node, &store, &context)
     }
 }

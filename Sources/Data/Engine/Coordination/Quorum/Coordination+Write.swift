@@ -82,9 +82,7 @@ extension Coordination {
         if injected(.ignoresUncovered) { wantsReports = false }
         var succession = replicas.succession { command.request.writeRequirement(among: $0) }
         if injected(.countsOverUnion) { succession = nil }
-        if injected(.writesToFormerOnly), let absent = succession?.absent {
-            succession?.absentFromOther = absent
-        }
+        if injected(.writesToFormerOnly) { succession?.ignoreNewReplicas() }
         var round = WriteRound(
             quorum: WriteQuorum(
                 primaries: replicas.holders,
@@ -140,9 +138,7 @@ extension Coordination {
             context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
         }
         if replicas.remote != nil { sendToRegions(id, after: hold, &store, &context) }
-        if injected(.countsOwnEarly), replicas.isHeldHere {
-            noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
-        }
+        if injected(.countsOwnEarly), replicas.isHeldHere { fakeAck(of: id, &store, &context) }
         guard !unreached.isEmpty else { return }
         for place in 0..<replicas.holders where unreached.contains(place) {
             replace(place, of: id, &store, &context)
@@ -249,5 +245,20 @@ extension Coordination {
         for read in recipients.reads {
             respond(to: read.command.request.origin, read.reply, &context)
         }
+    }
+}
+
+// MARK: Injected bugs
+
+extension WriteQuorum.Succession {
+    fileprivate mutating func ignoreNewReplicas() { absentFromOther = absent }
+}
+
+extension Coordination {
+    mutating func fakeAck(
+        of id: UInt64, by node: NodeNumber? = nil, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        noteWritten(id, by: node ?? context.routing.node, isDurable: true, &store, &context)
     }
 }

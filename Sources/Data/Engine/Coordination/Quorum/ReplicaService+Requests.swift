@@ -24,10 +24,9 @@ extension ReplicaService {
         _ logs: inout PartitionLogs, _ storeWaiters: inout StoreWaiters,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if injected(.fencesByNode), header.epoch < context.routing.epoch {
-            return context.refuse(id, .epoch, link)
-        }
-        guard context.accepts(header, about: key) else { return context.refuse(id, .epoch, link) }
+        var isAccepted = context.accepts(header, about: key)
+        if injected(.fencesByNode), header.epoch < context.routing.epoch { isAccepted = false }
+        guard isAccepted else { return context.refuse(id, .epoch, link) }
         let replicas = context.routing.allReplicas(of: key)
         // A node that is no primary answers from hints, unless the sender's topology makes it one.
         let isCopy =

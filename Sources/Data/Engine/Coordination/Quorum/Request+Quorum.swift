@@ -66,17 +66,18 @@ extension Request {
 }
 
 extension Operation {
+    private static let ttlCommands = [
+        "expire", "pexpire", "expireat", "pexpireat", "persist", "getex",
+    ]
+    private static let editCommands = ["append", "setrange", "setbit", "bitfield", "bitfield_ro"]
+
     @inline(__always)
     fileprivate var skipsReadByInjectedBug: Bool {
         if injected(.getAsksNobody) { return name == "get" }
         if injected(.deleteAsksNobody) { return ["del", "unlink", "getdel"].contains(name) }
         if injected(.conditionAsksNobody) { return ["set", "setnx", "getset"].contains(name) }
-        if injected(.deadlineAsksNobody) {
-            return ["expire", "pexpire", "expireat", "pexpireat", "persist", "getex"].contains(name)
-        }
-        if injected(.changeAsksNobody) {
-            return ["append", "setrange", "setbit", "bitfield", "bitfield_ro"].contains(name)
-        }
+        if injected(.deadlineAsksNobody) { return Self.ttlCommands.contains(name) }
+        if injected(.changeAsksNobody) { return Self.editCommands.contains(name) }
         return false
     }
 }

@@ -42,9 +42,8 @@ struct DigestedRecords: Sendable {
             if context.clock.isSound, object.latestStamp > limit, let key = record.objectKey {
                 outbox.post(.corruptionRepair(.settleStamps(key)), &context)
             }
-            if injected(.movesNoTombstones), !object.hasValue, !context.routing.transfers.isEmpty {
-                continue
-            }
+            var isMoving: Bool { !context.routing.transfers.isEmpty }
+            if injected(.movesNoTombstones), !object.hasValue, isMoving { continue }
             let digest = object.digest(at: position).value
             let events = context.settings.guessesWildly ? digest & 3 : object.context.eventCount
             digests.append(

@@ -115,9 +115,8 @@ struct KeyComparisons: MaintenanceJob {
         // Nothing is sent to or from a replica that may hold purged values.
         var entries =
             mode == .behind || mayBeBehind ? [] : difference.missed.map { own.records[$0] }.entries
-        if injected(.wantsNothingNew) {
-            (wanted, entries) = ((0..<one.digests.count).filter { !wanted.contains($0) }, [])
-        }
+        if injected(.wantsNothingNew) { wanted = invert(wanted, count: one.digests.count) }
+        if injected(.wantsNothingNew) { entries = [] }
         if injected(.repairsTheSame) { wanted = Array(0..<one.digests.count) }
         if mode == .insisting, !requester.isPurge, wanted.isEmpty, entries.isEmpty {
             // The keys are equal and the leaves were not: a tree counts what its disk has lost.
@@ -151,5 +150,13 @@ struct KeyComparisons: MaintenanceJob {
         }
         sending.cancel { _ in true }
         reading = []
+    }
+}
+
+// MARK: Injected bugs
+
+extension KeyComparisons {
+    private func invert(_ indices: [Int], count: Int) -> [Int] {
+        (0..<count).filter { !indices.contains($0) }
     }
 }

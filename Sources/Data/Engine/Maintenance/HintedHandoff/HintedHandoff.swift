@@ -224,12 +224,7 @@ struct HintedHandoff: MaintenanceJob {
             entries.append(HandoffEntry(key: PeerKey(key), record: hint.record))
         }
         guard !entries.isEmpty else { return }
-        if injected(.dropsHintsEarly) {
-            for hint in chunk.hints {
-                store.hints.remove(
-                    hint.key, name: hint.name, isPatch: hint.isPatch, of: chunk.target, &context)
-            }
-        }
+        if injected(.dropsHintsEarly) { drop(chunk, &store.hints, &context) }
         let deadlineNs = context.now.monotonicNs + Self.timeoutNs
         let id = chunks.issue(chunk, to: [node], deadlineNs: deadlineNs)
         context.pacer.spend(chunk.bytes)
@@ -344,6 +339,17 @@ struct HintedHandoff: MaintenanceJob {
             let partitions =
                 sent.map(\.pending.partition) + (delivery.scan.map { [$0.partition] } ?? [])
             if partitions.contains(where: change.concerns) { endPass(index) }
+        }
+    }
+}
+
+// MARK: Injected bugs
+
+extension HintedHandoff {
+    private func drop(_ chunk: Chunk, _ hints: inout HintStore, _ context: inout ShardContext) {
+        for hint in chunk.hints {
+            hints.remove(
+                hint.key, name: hint.name, isPatch: hint.isPatch, of: chunk.target, &context)
         }
     }
 }

@@ -8,6 +8,9 @@ internal import MartletRecords
 
 /// One partition's way from "these tombstones are here" to "every replica has deleted them".
 ///
+/// The replicas are compared before the round rests. From then on none has a value that the
+/// tombstones supersede, so the rest outlasts every message that carries one.
+///
 /// It ends with a watermark W on every replica, for which two things hold:
 ///
 /// - Every value that a purged tombstone superseded is stamped at or before W. The round takes W
@@ -24,6 +27,7 @@ struct PurgeRound: Sendable {
         /// Members move their hybrid clocks past the watermark.
         case fencing
         case checkingHints
+        /// Once before the rest, and once for the watermark.
         case comparing
         /// Everything is proved. Few rounds delete at once.
         case proved
@@ -48,7 +52,8 @@ struct PurgeRound: Sendable {
     let announces: Bool
     private(set) var stage = Stage.waiting
     private var retryNs: UInt64 = 0
-    private(set) var isProbed = false
+    /// When the first comparison ended.
+    private var restStartNs: UInt64?
     /// The latest timestamp that a member has reported, and who that was.
     private var latest: (ms: UInt64, node: NodeNumber)
     /// Members that have reported one. Releases that do not cannot take a `PurgeComparison` either.
@@ -68,6 +73,7 @@ struct PurgeRound: Sendable {
     }
 
     var partition: PartitionID { replicas.partition }
+    var hasBegunRest: Bool { restStartNs != nil }
     var isDone: Bool { deletion?.isDone ?? false }
     var comparesKeys: Bool { !comparisons.isEmpty }
     /// The last replica that did not hold a tombstone.
@@ -83,12 +89,12 @@ struct PurgeRound: Sendable {
     /// Whether a waiting round may continue, by the current value of `purge-rest`.
     func isDue(_ context: borrowing ShardContext) -> Bool {
         let nowNs = context.now.monotonicNs
-        return retryNs <= nowNs && (!isProbed || startNs + Self.restNs(context) <= nowNs)
+        return retryNs <= nowNs && restStartNs.map { $0 + Self.restNs(context) <= nowNs } ?? true
     }
 
     /// The member whose timestamps the common clock has yet to pass; nil for none.
     func memberAhead(_ context: borrowing ShardContext) -> NodeNumber? {
-        isProbed && context.now.wallMs < latest.ms + Self.restNs(context) / 2_000_000
+        hasBegunRest && context.now.wallMs < latest.ms + Self.restNs(context) / 2_000_000
             ? latest.node : nil
     }
 
@@ -106,7 +112,7 @@ struct PurgeRound: Sendable {
 
     /// Adopts the replica set of a new topology; false if the partition has other holders there.
     mutating func follow(_ present: ReplicaSet) -> Bool {
-        guard isProbed, present.view.fence <= replicas.view.epoch,
+        guard hasBegunRest, present.view.fence <= replicas.view.epoch,
             present.nodes[..<present.holders] == replicas.nodes[..<replicas.holders]
         else { return false }
         replicas = present
@@ -129,7 +135,7 @@ struct PurgeRound: Sendable {
         where !context.routing.canReach(node) || !pairs.supportsTrees(node) {
             throw PurgeBlocker(node: node, reason: .unreachable)
         }
-        guard isProbed else {
+        guard hasBegunRest else {
             latest = (max(context.now.wallMs, store.latestStampMs(context)), own)
             return poll(.latestTimestamp, in: .probing, context.routing)
         }
@@ -168,9 +174,7 @@ struct PurgeRound: Sendable {
         var members = routing.members.filter {
             $0 != routing.node && !routing.regions.witnesses.contains($0)
         }
-        if injected(.purgesBeforeHints) {
-            members.removeAll { replicas.holderPlace(of: $0) == nil }
-        }
+        if injected(.purgesBeforeHints) { members = members.filter(isHolder) }
         return members
     }
 
@@ -203,12 +207,11 @@ struct PurgeRound: Sendable {
     mutating func finishPoll(_ request: PurgeRequest, rejected: Set<UInt16>, _ routing: Routing)
         -> [PurgeAction]
     {
-        if injected(.purgesBeforeHints), stage == .fencing {
-            stage = .comparing
-            return []
-        }
+        if injected(.purgesBeforeHints), stage == .fencing { return skipHints() }
         switch (stage, request) {
-        case (.probing, .latestTimestamp): (stage, isProbed) = (.waiting, true)
+        case (.probing, .latestTimestamp):
+            stage = .comparing
+            if injected(.restsBeforeComparing) { (stage, restStartNs) = (.waiting, startNs) }
         case (.fencing, .passWatermark): return poll(.hints, in: .checkingHints, routing)
         case (.checkingHints, .hints): stage = .comparing
         case (.deleting, .confirm(let tombstones)):
@@ -256,6 +259,11 @@ struct PurgeRound: Sendable {
         let isLate = firstNs + 2 * context.settings.purgeRestNs + Self.timeoutNs < nowNs
         guard !unequal.isEmpty else {
             comparisons = []
+            guard hasBegunRest else {
+                restStartNs = nowNs
+                suspend(untilNs: nowNs, &changes)
+                return actions
+            }
             if changes.endComparison(of: partition) {
                 stage = .proved
                 return actions
@@ -333,6 +341,17 @@ struct PurgeRound: Sendable {
             return [try comparisons[index].finishScan(outcome)]
         }
         try deletion?.finishScan(outcome, changes, routing)
+        return []
+    }
+}
+
+// MARK: Injected bugs
+
+extension PurgeRound {
+    private func isHolder(_ node: NodeNumber) -> Bool { replicas.holderPlace(of: node) != nil }
+
+    private mutating func skipHints() -> [PurgeAction] {
+        stage = .comparing
         return []
     }
 }

@@ -233,8 +233,10 @@ struct TombstoneGC: MaintenanceJob {
             }
             schedule(partition, atNs: round.startNs + PurgeRound.restNs(context))
         } else if running[index].stage == .waiting {
-            // Every member has responded.
-            if blockers[partition]?.reason == .unreachable { blockers[partition] = nil }
+            // Every member has responded, and the replicas have been compared.
+            if [.unreachable, .differs].contains(blockers[partition]?.reason) {
+                blockers[partition] = nil
+            }
             resting[partition] = running.remove(at: index)
         } else if running[index].stage == .deleting {
             blockers[partition] = running[index].dissenter.map {
@@ -253,7 +255,7 @@ struct TombstoneGC: MaintenanceJob {
         let retryNs = nowNs + min(max(restNs / 8, Self.retryNsMin), PurgeRound.timeoutNs)
         requests.cancel { $0.partition == round.partition }
         blockers[round.partition] = blocker
-        guard round.isProbed, nowNs < round.startNs + 3 * restNs + PurgeRound.timeoutNs else {
+        guard round.hasBegunRest, nowNs < round.startNs + 3 * restNs + PurgeRound.timeoutNs else {
             changes.end(round.partition)
             return schedule(round.partition, atNs: retryNs)
         }

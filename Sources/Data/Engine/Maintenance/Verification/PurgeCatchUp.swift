@@ -76,9 +76,7 @@ struct PurgeCatchUp: MaintenanceJob {
             return apply(fetch, &store, &context)
         }
         let isUnreadable = response.message.refusal == .unreadable
-        if injected(.takesUnreadableForKept), isUnreadable {
-            return end(fetch, isDecided: true, &context)
-        }
+        if injected(.keepsUnreadable), isUnreadable { return end(fetch, isDecided: true, &context) }
         if fetch.witnesses != nil {
             fetch.witnesses?.removeFirst()
         } else if fetch.sources.count > 1 {

@@ -52,12 +52,7 @@ extension Verification {
         guard isGraceOver || nowNs >= retryNs || isConfirmed != isTopologyConfirmed else { return }
         isTopologyConfirmed = isConfirmed
         if isGraceOver { graceEndNs = .max }
-        if injected(.stopsAskingForCuts), isGraceOver {
-            for partition in checks.keys.sorted()
-            where !context.routing.unverified.contains(partition) {
-                checks[partition]?.heard = context.routing.members
-            }
-        }
+        if injected(.stopsAskingForCuts), isGraceOver { assumeAllHeard(context.routing) }
         reviewChecks(trees, &context)
     }
 
@@ -240,6 +235,16 @@ extension PeerMessage {
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .refused:
             nil
+        }
+    }
+}
+
+// MARK: Injected bugs
+
+extension Verification {
+    private mutating func assumeAllHeard(_ routing: Routing) {
+        for partition in checks.keys.sorted() where !routing.unverified.contains(partition) {
+            checks[partition]?.heard = routing.members
         }
     }
 }

@@ -94,12 +94,7 @@ struct Verification: MaintenanceJob {
         _ partitions: [PartitionID], _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         var partitions = partitions
-        if injected(.trustsOldPlacement) {
-            for partition in partitions where context.routing.others(of: partition).isEmpty {
-                UnverifiedRecords.set(partition, isUnverified: false, &context)
-            }
-            partitions.removeAll { context.routing.others(of: $0).isEmpty }
-        }
+        if injected(.trustsOldPlacement) { trustSoleReplicas(of: &partitions, &context) }
         context.routing.open(partitions)
         outbox.post(.partitionsUnverified(partitions), &context)
         outbox.post(.antiEntropy(.expedite(partitions)), &context)
@@ -217,5 +212,18 @@ struct Verification: MaintenanceJob {
                 UnverifiedRecords.set(partition, isUnverified: false, &context)
             }
         }
+    }
+}
+
+// MARK: Injected bugs
+
+extension Verification {
+    private func trustSoleReplicas(
+        of partitions: inout [PartitionID], _ context: inout ShardContext
+    ) {
+        for partition in partitions where context.routing.others(of: partition).isEmpty {
+            UnverifiedRecords.set(partition, isUnverified: false, &context)
+        }
+        partitions.removeAll { context.routing.others(of: $0).isEmpty }
     }
 }

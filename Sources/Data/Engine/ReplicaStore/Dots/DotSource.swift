@@ -186,13 +186,8 @@ struct DotSource: Sendable {
     private func continuedDot(
         of key: ObjectKey, _ context: CausalContext, _ seen: CausalContext?
     ) -> Dot? {
-        if injected(.standInGoesOn), let own = context.latestActor(of: node) {
-            return Dot(actor: own, counter: context.highestCounter(of: own))
-        }
-        if injected(.standInReusesActors) {
-            let earliest = Actor(node: node, epochMs: 1)
-            return Dot(actor: earliest, counter: context.highestCounter(of: earliest))
-        }
+        if injected(.standInGoesOn), let dot = highestOwnDot(in: context) { return dot }
+        if injected(.standInReusesActors) { return highestOwnDot(in: context, epochMs: 1) }
         guard let last = fallbackDots.latest(of: key, in: context),
             last.actor.epochMs >= trustHorizonMs, !(seen.map { knows($0, past: last) } ?? false)
         else { return nil }
@@ -210,5 +205,14 @@ struct DotSource: Sendable {
     var horizonAtStopMs: UInt64 {
         guard fallbackDots.reachedMs > 0 else { return trustHorizonMs }
         return max(trustHorizonMs, min(fallbackDots.reachedMs + 1, Actor.epochMsMax))
+    }
+}
+
+// MARK: Injected bugs
+
+extension DotSource {
+    private func highestOwnDot(in context: CausalContext, epochMs: UInt64? = nil) -> Dot? {
+        let actor = epochMs.map { Actor(node: node, epochMs: $0) } ?? context.latestActor(of: node)
+        return actor.map { Dot(actor: $0, counter: context.highestCounter(of: $0)) }
     }
 }

@@ -39,11 +39,7 @@ struct ShardJournals: Sendable {
 
     /// Call when the open batch changes what a read of the key returns.
     mutating func note(_ key: ObjectKey, _ context: inout ShardContext) {
-        if injected(.journalsAtOneReplica),
-            context.routing.replicas(of: key).nodes.first != context.settings.node
-        {
-            return
-        }
+        if injected(.journalsAtOneReplica), !isFirstReplica(of: key, &context) { return }
         let entry = JournalEntry(key.bytes, in: key.database)
         guard stream?.includes(entry.key, in: entry.database) == true, entries.last != entry else {
             return
@@ -185,5 +181,13 @@ extension ReplicaStore {
         if injected(.journalsOnlyOwnWrites), isMerge { return }
         let key = withEntry(handle) { $0.key }
         journals.note(key, &context)
+    }
+}
+
+// MARK: Injected bugs
+
+extension ShardJournals {
+    private func isFirstReplica(of key: ObjectKey, _ context: inout ShardContext) -> Bool {
+        context.routing.replicas(of: key).nodes.first == context.settings.node
     }
 }

@@ -41,10 +41,9 @@ extension Object {
 
     func digest(at position: Position, fingerprint: UInt64) -> KeyMark {
         let mixed = (fingerprint ^ position.rawValue) &* 0x9E37_79B9_7F4A_7C15
-        if injected(.purgesLiveCollections), needsCollections {
-            return KeyMark(value: mixed | 1, isTombstone: true)
-        }
-        return KeyMark(value: (mixed ^ mixed >> 32) | 1, isTombstone: lifetime == .over)
+        var isTombstone = lifetime == .over
+        if injected(.purgesLiveCollections), needsCollections { isTombstone = true }
+        return KeyMark(value: (mixed ^ mixed >> 32) | 1, isTombstone: isTombstone)
     }
 
     /// `.none` for a corrupt record.

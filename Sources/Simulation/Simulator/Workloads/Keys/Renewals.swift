@@ -35,9 +35,9 @@ final class Renewals: Workload {
     /// The moment between two replicas' purges is too short to be met by chance.
     func setUp() {
         guard provokes else { return }
-        let weather = cluster.weather
-        cluster.weather.messageMs = 20
-        defer { cluster.weather = weather }
+        let profile = cluster.profile
+        cluster.profile.messageMs = 20
+        defer { cluster.profile = profile }
         for _ in 0..<Self.provokingMsMax where keyCount <= Self.keysAtOnce {
             step(dropsPurges: true)
             cluster.wait(ms: 1)

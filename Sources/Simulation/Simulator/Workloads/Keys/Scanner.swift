@@ -50,7 +50,7 @@ final class Scanner: Workload {
     init(_ scene: Scene, _ random: inout SeededRandom) {
         self.scene = scene
         self.random = SeededRandom(seed: random.next())
-        count = [1, 2, 5, 1000][Int.random(in: 0..<4, using: &random)]
+        count = random.pick([1, 2, 5, 1000])
         let options = scene.cluster.options
         replicas = min(options.n, options.nodes) / 2 + 1
         wanted = ConsistencyOverride(
@@ -68,7 +68,7 @@ final class Scanner: Workload {
         guard cluster.timeNs > walk.askedNs + Self.patienceNs else { return }
         if cluster.timeNs > walk.startedNs + Self.walkNs {
             self.walk = nil
-            requests.add("scans given up")
+            requests.add("scans abandoned")
         } else {
             ask()
         }
@@ -80,7 +80,7 @@ final class Scanner: Workload {
             begin(command)
             for _ in 0..<200 where walk != nil { cluster.wait(ms: 20) }
             if walk != nil {
-                scene.fail(.everythingWorksAgain, "a \(command.rawValue) does not end")
+                scene.fail(.availability, "a \(command.rawValue) does not end")
             }
         }
     }
@@ -90,11 +90,11 @@ final class Scanner: Workload {
         if cluster.partitioning.doublings > 0 {
             for member in cluster.members { cluster.scans.takeCensus(of: member.index) }
         }
-        let node = cluster.members[Int.random(in: cluster.members.indices, using: &random)].index
+        let node = random.pick(cluster.members).index
         var count: Int?
         cluster.scans.count(at: node) { count = $0 }
         for _ in 0..<200 where count == nil { cluster.wait(ms: 20) }
-        guard let count else { return scene.fail(.everythingWorksAgain, "DBSIZE does not end") }
+        guard let count else { return scene.fail(.availability, "DBSIZE does not end") }
         requests.add("DBSIZE")
         cluster.observer?(.counted(count))
     }
@@ -110,7 +110,7 @@ final class Scanner: Workload {
         walk?.question = question
         walk?.askedNs = cluster.timeNs
         let members = cluster.members
-        let drawn = members[Int.random(in: 0..<members.count, using: &random)].index
+        let drawn = random.pick(members).index
         let node = cluster.node(for: .sessions, drawn: drawn)
         guard let walk, cluster.isServing(node) else { return }
         guard walk.unfetched.isEmpty else {

@@ -24,7 +24,7 @@ final class KeyspaceAdmins: Workload {
             propose(.setKeyspace(prefix: keyspace.prefix, keyspace.quorums), at: admin)
             for _ in 0..<Self.setUpMsMax / 50 where !isFollowed(keyspace) { cluster.wait(ms: 50) }
             guard isFollowed(keyspace) else {
-                return scene.fail(.everythingWorksAgain, "a keyspace is not made")
+                return scene.fail(.availability, "a keyspace is not created")
             }
         }
     }
@@ -40,7 +40,7 @@ final class KeyspaceAdmins: Workload {
     /// One step of the run: perhaps a change, or two that know nothing of each other.
     func step(makesFaults: Bool) {
         guard plan.drawIsDue() else { return }
-        let running = cluster.nodes.filter { $0.isRunning && !$0.isPaused }.map(\.index)
+        let running = cluster.activeNodes
         guard let admin = plan.drawAdmin(running) else { return }
         propose(plan.drawChange(), at: admin)
         guard plan.drawHasRival(), let rival = plan.drawAdmin(running), rival != admin else {

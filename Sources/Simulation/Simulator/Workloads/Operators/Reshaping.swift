@@ -76,8 +76,11 @@ final class Reshaping: Workload {
     func step(makesFaults: Bool) {
         follow()
         if random.oneIn(Self.wishOneIn) { letPlanRun() }
-        guard random.oneIn(Self.wishOneIn) else { return }
-        switch wishes.randomElement(using: &random) {
+        if random.oneIn(Self.wishOneIn), !wishes.isEmpty { request(random.pick(wishes)) }
+    }
+
+    func request(_ wish: Wish) {
+        switch wish {
         case .join where joinsLeft > 0 && newcomer == nil:
             joinsLeft -= 1
             cluster.addNode()
@@ -225,9 +228,7 @@ final class Reshaping: Workload {
 
     private var newest: Topology? { cluster.newestTopology }
 
-    private func drawRunning() -> Int? {
-        cluster.nodes.filter { $0.isRunning && !$0.isPaused }.randomElement(using: &random)?.index
-    }
+    private func drawRunning() -> Int? { cluster.activeNodes.randomElement(using: &random) }
 
     /// Everything that was asked for comes about.
     func finishChanges() {
@@ -245,7 +246,7 @@ final class Reshaping: Workload {
                     topology.transfers.prefix(4).map { "\($0)" }.joined(separator: "; ")
                 }
                 return scene.fail(
-                    .movesEnd, "newcomer \(newcomer ?? 0), leavers \(leavers): \(left ?? "")")
+                    .movesEnd, "joining \(newcomer ?? 0), leaving \(leavers): \(left ?? "")")
             }
             cluster.wait(ms: 50)
             waitedMs += 50

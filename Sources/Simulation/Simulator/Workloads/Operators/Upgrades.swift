@@ -79,7 +79,7 @@ final class Upgrades: Workload {
             finalize(at: lagging)
             cluster.wait(ms: Self.askAgainMs)
         }
-        scene.fail(.everythingWorksAgain, "the upgrade cannot be finalized")
+        scene.fail(.availability, "the upgrade cannot be finalized")
     }
 
     private func install(_ level: FeatureLevel, on machine: Machine) {

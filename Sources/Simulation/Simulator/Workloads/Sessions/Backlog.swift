@@ -122,10 +122,13 @@ extension GroupChecker {
     /// Beside replicas that only stop in order and catch up, a pop that cannot be replicated must
     /// fail before it takes anything.
     private func mayBeInterrupted(_ pop: Call) -> Bool {
-        guard let endNs = pop.end?.ns, plan.faults.allSatisfy({ $0 == .catchingUp }),
-            plan.raftFaults == nil, plan.regions == nil, !plan.isTight, !plan.changesTopology,
-            plan.options.builds == nil
-        else { return true }
-        return scene.endsNs.contains { pop.startNs...endNs ~= $0 }
+        guard let endNs = pop.end?.ns, case let timeNs = pop.startNs...endNs else { return true }
+        // Load shedding, the WAN and topology changes can also fail a pop that was stored.
+        let topologies = scene.cluster.epochs.topologies(during: timeNs, lagNs: Outages.aftermathNs)
+        if plan.isTight || plan.regions != nil || topologies.count > 1 { return true }
+        let onlyStops =
+            plan.faults.allSatisfy { $0 == .catchingUp } && plan.raftFaults == nil
+            && !plan.changesTopology && plan.options.builds == nil
+        return onlyStops ? scene.endsNs.contains { timeNs ~= $0 } : !scene.isCalm(during: timeNs)
     }
 }

@@ -120,11 +120,11 @@ final class Caches: Routine {
             let call = Call(.plain, [["EXISTS", group.keys[0]]], startNs: nowNs)
             editor.make(call, in: group) { [unowned scene] in
                 // Under faults a sloppy quorum may miss the deletion, until the replicas are equal.
-                if call.end?.reply == .integer(1),
-                    scene.isCalm(during: group.createdNs...scene.cluster.timeNs)
-                {
-                    scene.fail(.evictedKeysStayAway, "after its eviction, \(call.text)")
+                guard call.end?.reply == .integer(1) else { return }
+                guard scene.isCalm(during: group.createdNs...scene.cluster.timeNs) else {
+                    return scene.shares.noteExcuse(.weakQuorum, .evictedKeysStayAway, count: 1)
                 }
+                scene.fail(.evictedKeysStayAway, "after its eviction, \(call.text)")
             }
         }
         guard random.oneIn(2), editor.connect(&random),
@@ -174,7 +174,10 @@ final class Caches: Routine {
         for key in groups.flatMap({ $0.objectKeys[..<2] })
         where key.bytes.starts(with: bound.scope.prefix) {
             let home = cluster.replicas(of: key)[0]
-            guard !scene.damage.isCorrupted(key, on: home) else { return nil }
+            guard !scene.damage.isCorrupted(key, on: home) else {
+                scene.shares.noteExcuse(.corruptCount, .sizeBoundsHold, count: 1)
+                return nil
+            }
             guard let object = cluster.known(key, by: home), object.hasValue else { continue }
             bytes += key.bytes.count + object.payloadSize
         }

@@ -59,7 +59,7 @@ final class ChangeConsumer {
             cluster.governance.propose(.setChangePolicy(policy), at: 1)
             return false
         }
-        guard isOn else { return scene.fail(.everythingWorksAgain, "no change stream is created") }
+        guard isOn else { return scene.fail(.availability, "no change stream is created") }
         firstStream = streams.first ?? nil
     }
 
@@ -104,7 +104,7 @@ final class ChangeConsumer {
     }
 
     private func readChanges() {
-        let count = isFinishing ? 1000 : [1, 5, 1000][Int.random(in: 0..<3, using: &random)]
+        let count = isFinishing ? 1000 : random.pick([1, 5, 1000])
         let block = !isFinishing && cursor != nil && !random.oneIn(4) ? ["BLOCK", "100"] : []
         send([["DCHANGES", cursor ?? "$", "COUNT", "\(count)"] + block]) { [unowned self] replies in
             guard case .array(let parts) = replies[0], parts.count == 2,
@@ -125,7 +125,9 @@ final class ChangeConsumer {
         guard error.errorLine?.code == "RESYNC" else { return }
         cursor = nil
         // Whether a journal reaches back to a cursor that lacks it is judged by clocks.
-        guard !mayResync, !error.summary.contains("was unreachable") else { return }
+        guard !mayResync, !error.summary.contains("was unreachable") else {
+            return scene.shares.noteExcuse(.journalIncomplete, .changesReported, count: 1)
+        }
         scene.fail(.changesReported, "without a reason, the consumer got \(error.summary)")
     }
 
@@ -203,7 +205,7 @@ final class ChangeConsumer {
             step()
             return false
         }
-        if !hasEnded { scene.fail(.everythingWorksAgain, "the consumer is stuck: \(lastError)") }
+        if !hasEnded { scene.fail(.availability, "the consumer is stuck: \(lastError)") }
         return hasEnded
     }
 

@@ -34,6 +34,7 @@ extension GroupChecker {
             $0.token == nil && !RedisModel.onlyReads($0)
                 && ($0.isUnknown || mayBeMoving && !$0.isAcknowledged(beforeNs: backup.startNs))
         }
+        excuse(.backupsWhole, .unknownOutcome, count: min(missing.count, unknown))
         if missing.count > unknown {
             scene.fail(.backupsWhole, "\(title), without \(missing[0].text)")
         }

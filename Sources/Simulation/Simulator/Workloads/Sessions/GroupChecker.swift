@@ -182,6 +182,7 @@ struct GroupChecker {
         let unknown = group.calls.count {
             $0.isUnknown && $0.token == nil && !RedisModel.onlyReads($0)
         }
+        excuse(.nothingLost, .unknownOutcome, count: min(missing.count, unknown))
         if missing.count > unknown { scene.fail(.nothingLost, "\(missing[0].text) is lost") }
     }
 

@@ -36,6 +36,8 @@ struct GroupExcuses {
     private let group: KeyGroup
     /// The nodes that have held each key while the group was in use.
     private var holders: [[Int]] = []
+    /// The fewest replicas that its keys have had meanwhile.
+    private var replicasMin = 0
     /// Of the calls that may have run, ascending by their start.
     private var exposures: [Exposure] = []
     /// By key: from when on its value may be a merge that no order of the calls explains.
@@ -57,6 +59,8 @@ struct GroupExcuses {
             let all = topologies.flatMap { $0.replicas(of: key).holders }
             return nodes.filter { all.contains(cluster[$0].number) }
         }
+        let counts = topologies.map { min($0.n, $0.placement.replicaCount) }
+        replicasMin = cluster.options.regions == nil ? counts.min() ?? 1 : scene.health.replicasMin
         exposures = group.calls.filter { !$0.isNotDone }.map { exposure(of: $0, nodes: nodes) }
         findLimits()
     }
@@ -75,7 +79,7 @@ struct GroupExcuses {
         exposure.lacksMajority = keys.contains { key in
             let numbers = Set(holders[key].map { scene.cluster[$0].number })
             return 2 * scene.cluster.absences.mostGone(of: numbers, by: used, during: timeNs)
-                >= scene.health.replicasMin
+                >= replicasMin
         }
         return exposure
     }
@@ -219,6 +223,6 @@ struct GroupExcuses {
         if plan.options.featureLevel < .intents { return .tornBeforeIntents }
         let recoveryNs = one.call.startNs...one.timeNs.upperBound + Self.orphanNs
         let failed = Set(cluster.outages.parts(during: recoveryNs).flatMap(\.nodes))
-        return 2 * failed.count >= health.replicasMin ? .tornByFaults : nil
+        return 2 * failed.count >= replicasMin ? .tornByFaults : nil
     }
 }

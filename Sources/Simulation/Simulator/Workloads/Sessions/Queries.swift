@@ -28,7 +28,7 @@ final class Queries: Routine {
         let group = group.flatMap { $0.isFull ? nil : $0 } ?? addGroup(&random)
         self.group = group
         for writer in writers where random.oneIn(2) && writer.connect(&random) {
-            let key = group.keys[Int.random(in: group.keys.indices, using: &random)]
+            let key = random.pick(group.keys)
             let words = random.oneIn(4) ? ["DEL", key] : ["SET", key, "\(group.calls.count + 1)"]
             writer.make(Call(.onPrimaries, [words], startNs: nowNs), in: group)
         }

@@ -85,13 +85,13 @@ final class SessionWorkloads: Workload {
                     $0.topology.keyspaces[prefix] != nil && $0.topology.linearizable.change == nil
                 }
             }
-            if !isReady { scene.fail(.everythingWorksAgain, "no keyspace becomes \(mode)") }
+            if !isReady { scene.fail(.availability, "no keyspace becomes \(mode)") }
         }
         consumer?.setUp()
         guard cluster.options.featureLevel >= .sizeBounds else { return }
         for case (_, let caches as Caches) in routines
         where !wait(until: { caches.create(&random) }) {
-            scene.fail(.everythingWorksAgain, "no cache is created")
+            scene.fail(.availability, "no cache is created")
         }
     }
 
@@ -152,7 +152,7 @@ final class SessionWorkloads: Workload {
 
     private func addGroup(_ feature: Feature, _ random: inout SeededRandom) -> KeyGroup {
         let number = 1000 * groups.count + Int.random(in: 0..<1000, using: &random)
-        let mode = plan.modes[Int.random(in: plan.modes.indices, using: &random)]
+        let mode = random.pick(plan.modes)
         let group = KeyGroup(feature, mode, number: number, createdNs: cluster.timeNs)
         // Most races need two particular requests, so each group repeats a few far more than the
         // rest.
@@ -194,7 +194,7 @@ final class SessionWorkloads: Workload {
                 && !routines.contains(where: \.routine.isBusy)
         }
         guard isIdle else {
-            return scene.fail(.everybodyAnswered, "a session's call has not ended")
+            return scene.fail(.allAnswered, "a session's call has not ended")
         }
         let isRecovered = wait {
             !cluster.hasTransactions
@@ -208,7 +208,7 @@ final class SessionWorkloads: Workload {
     /// Reads every key, once the replicas are equal.
     func readAll() {
         for (feature, routine) in routines where !wait(until: { routine.isServed(&random) }) {
-            scene.fail(.everythingWorksAgain, "\(feature.rawValue) are not served")
+            scene.fail(.availability, "\(feature.rawValue) are not served")
         }
         for group in groups where group.feature != .jobs {
             let hasOneKey = group.feature.requests.isEmpty && group.feature != .caches
@@ -227,7 +227,7 @@ final class SessionWorkloads: Workload {
                 guard isServed, let reply = call?.end?.reply else {
                     let last = group.calls.last { $0.end != nil }
                     return scene.fail(
-                        .everythingWorksAgain, "\(key) is not served: \(last?.text ?? "")")
+                        .availability, "\(key) is not served: \(last?.text ?? "")")
                 }
                 group.contents.append(reply.strings)
             }

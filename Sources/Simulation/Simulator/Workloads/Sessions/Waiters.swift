@@ -18,11 +18,11 @@ final class Waiters: Routine {
 
     init(_ scene: Scene) {
         (consumers, producer) = ((0..<12).map { _ in SessionClient(scene) }, SessionClient(scene))
-        let weather = scene.cluster.options.weather
+        let profile = scene.cluster.options.profile
         let hopMs =
-            weather.messageMs + weather.passMs + weather.loadMs
+            profile.messageMs + profile.passMs + profile.loadMs
             + (scene.cluster.wideArea?.delayMs ?? 0)
-        gapNs = UInt64(10 * hopMs + weather.syncMs + 5) * 1_000_000
+        gapNs = UInt64(10 * hopMs + profile.syncMs + 5) * 1_000_000
     }
 
     var isBusy: Bool { producer.isBusy || consumers.contains(where: \.isBusy) }

@@ -1,0 +1,102 @@
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEngine
+internal import MartletEssentials
+internal import MartletJobs
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletSessions
+
+/// The disk reads behind the sessions' `KeyReader`, and the clients that use it.
+struct Scans {
+    unowned let cluster: Cluster
+
+    /// A client asks a node for the page of `scan` that begins with its first position. Nobody
+    /// answers if the node ends.
+    func scan(
+        _ scan: PageScan, _ wanted: ConsistencyOverride, at index: Int,
+        done: @escaping (ScanAnswer) -> Void
+    ) {
+        guard let host = cluster[index].process?.sessions.hosts[0] else { return }
+        host.post { host.desk.keyReader.read(scan, within: nil, wanted, done: done) }
+    }
+
+    /// Reads a page of a node's own records, on a worker.
+    func readPage(_ part: PageScan, _ place: Cluster.LoopID, done: @escaping (ScanAnswer) -> Void) {
+        guard let topology = cluster[place.node].process?.shards[place.shard].topology else {
+            return done(.notHeld)
+        }
+        let delayNs = cluster.random.durationNs(
+            upToMs: cluster.profile.loadMs * cluster[place.node].diskSlowness)
+        let shards = cluster[place.node].process?.shards ?? []
+        let skips = ScanSkips(joining: shards.map { $0.plane.skips(of: part) })
+        cluster.plan(
+            .due(place) {
+                let keys = cluster[place.node].disk.keys
+                let answer = skips.readPage(of: part) { run in
+                    var reader = PageReader(
+                        run, flushed: Timestamp(rawValue: topology.flushStamp),
+                        nowMs: cluster.now(place.node).wallMs)
+                    for key in keys where run.positions.contains(key.position) {
+                        let record = cluster[place.node].disk.records[key] ?? []
+                        guard reader.add(RecordKey.head(of: key), record) else { break }
+                    }
+                    return reader.page.isDamaged ? .unreadable : .page(reader.page)
+                }
+                done(answer)
+            }, inNs: delayNs)
+    }
+
+    // MARK: Numbers of keys
+
+    /// A client asks a node for DBSIZE.
+    func count(at index: Int, done: @escaping (Int) -> Void) {
+        guard let host = cluster[index].process?.sessions.hosts[0] else { return }
+        let reader = host.desk.keyReader
+        host.post { reader.count { done(reader.estimate($0, in: .zero).live) } }
+    }
+
+    func countLed(by index: Int) -> KeyCount {
+        let shards = cluster[index].process?.shards ?? []
+        var count = KeyCount.none
+        for (number, shard) in shards.enumerated() {
+            let led = shard.topology.partitioning.all.filter {
+                shard.topology.partitioning.shard(of: $0, among: shards.count) == number
+                    && shard.topology.isLed(
+                        $0, by: cluster[index].number, canReach: shard.plane.canReach)
+            }
+            count.add(shard.plane.vnodes.count(led, nowMs: cluster.now(index).wallMs))
+        }
+        return count
+    }
+
+    /// Counts what a node that starts has on its disk. A server does so again and again; here all
+    /// that follows is left to the data planes, so that nothing hides what they miscount.
+    ///
+    /// The same where partitions were split, once all is on the disk.
+    func takeCensus(of index: Int) {
+        guard let process = cluster[index].process else { return }
+        let (now, partitioning) = (cluster.now(index), cluster.sharding(of: index).partitioning)
+        let flushed = Timestamp(rawValue: process.shards[0].topology.flushStamp)
+        var found = Array(
+            repeating: KeyCensus(flushed: flushed, nowMs: now.wallMs), count: partitioning.count)
+        for key in cluster[index].disk.keys {
+            let record = cluster[index].disk.records[key] ?? []
+            found[partitioning.partition(of: key.position).index].add(record, in: key.database)
+        }
+        var effects: [ShardEffect] = []
+        for partition in partitioning.all {
+            let shard = partitioning.shard(of: partition, among: process.shards.count)
+            guard !process.shards[shard].plane.vnodes.hasCounted(partition) else { continue }
+            for census in [nil, found[partition.index]] {
+                process.shards[shard].plane.apply(
+                    .counted(partition, census), now: now, into: &effects)
+            }
+        }
+    }
+
+}
