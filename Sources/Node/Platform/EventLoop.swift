@@ -64,6 +64,7 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
     private var handles: [ObjectIdentifier: any LoopHandle] = [:]
     private var handshakeQueues: [String: HandshakeQueue] = [:]
     private var cachedNow: Now?
+    private var firstReadingNs: UInt64?
     private var isInPoll = false
     private var isPassRequested = false
 
@@ -163,16 +164,22 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
 
     // MARK: On the loop
 
-    /// The clocks, read once a pass: all that happens in a pass happens at one time, as a rule.
+    /// The clocks, read after the latest input from a socket or another thread. So no request sees a
+    /// time before it was sent, however long the pass has stalled.
     public var now: Now {
         if let cachedNow { return cachedNow }
         let now = SystemClock.now()
-        cachedNow = now
+        (cachedNow, firstReadingNs) = (now, firstReadingNs ?? now.monotonicNs)
         return now
     }
 
-    /// Reads the clocks once more, for what must not go by the time at which the pass began.
-    public func readClocks() { cachedNow = nil }
+    /// Where the time budgets of this pass start.
+    public var passStartNs: UInt64 { firstReadingNs ?? now.monotonicNs }
+
+    /// Reads the clocks again, and restarts the time budgets of the pass.
+    public func readClocks() { (cachedNow, firstReadingNs) = (nil, nil) }
+
+    func noteInput() { cachedNow = nil }
 
     /// Makes `passEnded` run again before the loop sleeps: for a hook that has left work over.
     public func requestPass() {
@@ -214,7 +221,7 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
     }
 
     private func poll(_ mode: uv_run_mode) {
-        cachedNow = nil
+        readClocks()
         readBytesOfCrowd = Self.readBytesMax
         isInPoll = true
         maySleep.store(mode == UV_RUN_ONCE, ordering: .sequentiallyConsistent)
@@ -233,6 +240,7 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
             isSignalled.store(false, ordering: .relaxed)
         }
         for work in batch {
+            noteInput()
             switch work {
             case .job(let job): unsafe job.runSynchronously(on: asUnownedSerialExecutor())
             case .call(let call): call()

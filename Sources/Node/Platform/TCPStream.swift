@@ -165,6 +165,7 @@ public final class TCPStream: LoopHandle {
         }
         let bytes = unsafe UnsafeRawBufferPointer(start: loop.readBuffer, count: count)
         let span = unsafe Span<UInt8>(_unsafeBytes: bytes)
+        loop.noteInput()
         if let tls { return receiveRecords(span, tls) }
         handler?.streamReceived(self, span)
     }

@@ -160,7 +160,7 @@ import Testing
         #expect(try done.wait() == 1_000)
     }
 
-    @Test func `the clocks stand still within a pass and go on between passes`() throws {
+    @Test func `the clocks are cached until the next input`() throws {
         let test = try TestLoop()
         let loop = test.loop
         let (first, second) = loop.perform { (loop.now, loop.now) }
@@ -169,6 +169,41 @@ import Testing
         #expect(later.monotonicNs > first.monotonicNs)
         let wallMs = SystemClock.wallMs()
         #expect(wallMs >= first.wallMs && wallMs - first.wallMs < 60_000)
+    }
+
+    @Test func `a message that is posted during a pass sees a later time than its sender`() throws {
+        let test = try TestLoop()
+        let (loop, isLater) = (test.loop, Promise<Bool>())
+        let mailbox = Mailbox<UInt64>(loop: loop) { sentNs in
+            isLater.keep(loop.passStartNs < sentNs[1] && sentNs[1] <= loop.now.monotonicNs)
+        }
+        loop.post {
+            loop.post {
+                _ = loop.now
+                SystemClock.sleep(ms: 1)
+                mailbox.send(SystemClock.monotonicNs())
+            }
+            mailbox.send(0)
+        }
+        #expect(try isLater.wait())
+    }
+
+    @Test func `the clocks are read again for each socket in a pass`() throws {
+        let test = try TestLoop()
+        let times = Mutex<[UInt64]>([])
+        let address = try test.loop.serve { loop in
+            let handler = ClosureHandler()
+            handler.received = { stream, _ in
+                times.withLock { $0.append(loop.now.monotonicNs) }
+                SystemClock.sleep(ms: 1)
+                stream.close()
+            }
+            return handler
+        }
+        let connections = try (0..<20).map { _ in try RawConnection(address) }
+        for connection in connections { connection.send("x") }
+        for connection in connections { _ = connection.countToEnd() }
+        #expect(times.withLock { Set($0).count } == connections.count)
     }
 
     @Test func `stopping closes what is open and drops later work`() throws {

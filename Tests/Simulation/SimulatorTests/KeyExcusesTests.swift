@@ -125,7 +125,7 @@ import Testing
         observe(with: LivenessChecker())
         let terms = (cluster.options.consistency, false, UInt64(1))
         _ = cluster.clients.add(
-            [[], []], at: 1, terms, sentNs: cluster.timeNs, atNs: cluster.timeNs)
+            [[], []], at: 1, terms, atNs: cluster.timeNs)
         cluster.pause(paused)
         cluster.wait(ms: 4000)
         #expect(scene.findings.isEmpty == (paused == 1))

@@ -38,7 +38,7 @@ extension ClientDesk {
     /// with CLIENT NO-EVICT last.
     private func closeLargestClients(bytesMax: Int) {
         // All that can be closed here was closed in this pass already.
-        guard sessions.fruitlessReliefNs != loop.now.monotonicNs else { return }
+        guard sessions.fruitlessReliefNs != loop.passStartNs else { return }
         let clients = totals
         let candidates = sessions.all.filter { $0.heldBytes > 0 }.sorted {
             $0.evictionRank == $1.evictionRank
@@ -54,7 +54,7 @@ extension ClientDesk {
             session.evict()
             closed += 1
         }
-        if closed == 0 { sessions.fruitlessReliefNs = loop.now.monotonicNs }
+        if closed == 0 { sessions.fruitlessReliefNs = loop.passStartNs }
     }
 }
 

@@ -17,7 +17,7 @@ struct SessionSchedule {
 extension ClientSession {
     /// Counts a read against this pass, and yields if the pass is full and much input is left.
     func noteRead(bytes count: Int) {
-        desk.turns.note(inputBytes: count, passNs: desk.loop.now.monotonicNs)
+        desk.turns.note(inputBytes: count, passNs: desk.loop.passStartNs)
         if desk.turns.isFull {
             desk.loop.limitReads(to: Turns.readBytesWhenFull)
             // Nothing resumes a closing session, whose stream may be discarding input.
@@ -42,7 +42,7 @@ extension ClientSession {
 
     /// Counts `count` commands against this pass, and yields if it has done enough.
     func endTurn(after count: Int) {
-        desk.turns.note(count, passNs: desk.loop.now.monotonicNs)
+        desk.turns.note(count, passNs: desk.loop.passStartNs)
         var left = input.unparsedBytes
         if schedule.longCommandStartNs != 0 {
             let ns = desk.loop.readMonotonicNs() - schedule.longCommandStartNs

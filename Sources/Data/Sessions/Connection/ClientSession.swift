@@ -131,7 +131,7 @@ public final class ClientSession {
         var started = 0
         defer {
             schedule.isProcessing = false
-            if started > 0 { desk.turns.note(started, passNs: desk.loop.now.monotonicNs) }
+            if started > 0 { desk.turns.note(started, passNs: desk.loop.passStartNs) }
         }
         while state.isOpen {
             if let reason = readSuspension { return suspendReading(for: reason) }

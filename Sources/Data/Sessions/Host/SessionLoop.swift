@@ -2,9 +2,11 @@ public import MartletEssentials
 
 /// The clocks and timers of the loop that sessions run on.
 public protocol SessionLoop: AnyObject {
-    /// The machine's clocks at the start of this pass.
+    /// The machine's clocks, read after the latest input.
     var now: Now { get }
-    /// The same clocks at this instant.
+    /// Where the time budgets of this pass start.
+    var passStartNs: UInt64 { get }
+    /// The clocks at this instant.
     func readMonotonicNs() -> UInt64
     func readWallUs() -> UInt64
 

@@ -473,7 +473,7 @@ final class Shard {
     /// Reads the clock once more a pass: how long it took is how long others have waited.
     private func notePass() {
         passCount += 1
-        let startedNs = loop.now.monotonicNs
+        let startedNs = loop.passStartNs
         let endedNs = SystemClock.monotonicNs()
         dataPlane.notePass(ns: endedNs - min(startedNs, endedNs), now: now)
     }

@@ -23,7 +23,7 @@ final class ExpiryChecker: Checker {
                 latestNs = max(latestNs, fact?.origin.timeNs ?? 0)
             }
         }
-        guard latestNs > 0, read.startedNs > latestNs + UInt64(patienceMs) * 1_000_000 else {
+        guard latestNs > 0, read.clockNs > latestNs + UInt64(patienceMs) * 1_000_000 else {
             return scene.excuse(self, .nearDeadline)
         }
         cases += 1

@@ -13,10 +13,9 @@ struct Clients {
         var isUnderKeyspace: Bool
         /// By which its node went then.
         var epoch: UInt64
-        /// When its client has sent it, and when its node has begun with it.
-        var sentNs: UInt64
+        /// When its node started it.
         var atNs: UInt64
-        /// When the node has read the clock by which it carries it out, if that was before.
+        /// The earliest time that the node may use for it: never before the client sent it.
         var clockNs: UInt64
         /// The `ClientConnection` that it came on, if it came on one.
         var connection: Int?
@@ -47,14 +46,13 @@ struct Clients {
 
     mutating func add(
         _ words: [[UInt8]], at node: Int,
-        _ terms: Terms, sentNs: UInt64, atNs: UInt64,
+        _ terms: Terms, atNs: UInt64,
         clockNs: UInt64? = nil, connection: Int? = nil
     ) -> UInt64 {
         requests.append(
             Request(
                 node: node, words: words, consistency: terms.consistency,
-                isUnderKeyspace: terms.isUnderKeyspace, epoch: terms.epoch, sentNs: sentNs,
-                atNs: atNs,
+                isUnderKeyspace: terms.isUnderKeyspace, epoch: terms.epoch, atNs: atNs,
                 clockNs: clockNs ?? atNs, connection: connection))
         let number = UInt64(requests.count)
         open.append(number)

@@ -19,7 +19,7 @@ extension Cluster {
     ) -> UInt64 {
         let key = ObjectKey(words.count > 1 ? words[1] : [])
         let number = clients.add(
-            words, at: index, terms(of: key, wanted, at: index), sentNs: timeNs, atNs: timeNs)
+            words, at: index, terms(of: key, wanted, at: index), atNs: timeNs)
         observer?(.submitted(number))
         switch Invocation.interpret(arguments: words) {
         case .key(let keyRequest): send(keyRequest, number, wanted, to: index)

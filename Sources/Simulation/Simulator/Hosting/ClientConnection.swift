@@ -62,6 +62,7 @@ final class ClientConnection: ClientStream {
         host?.post { [self] in
             guard !isBroken, !isReadingPaused, !unread.isEmpty else { return }
             let bytes = exchange(&unread, with: [])
+            host?.readClocks()
             session?.streamReceived(bytes.span)
         }
     }

@@ -85,6 +85,10 @@ final class SessionHost: ClientHost {
         if cluster.isAlive(place) { desk.complete(origin, reply) }
     }
 
+    func readClocks() {
+        (state.passNow, state.clockReadNs) = (cluster.now(place.node), cluster.timeNs)
+    }
+
     func ticked() {
         desk.ticked()
         guard cluster.timeNs >= nextSecondNs else { return }
@@ -144,8 +148,8 @@ final class SessionHost: ClientHost {
             KeyRequest(key: request.key.bytes, operation: request.operation).arguments,
             at: place.node,
             cluster.terms(of: request.key, wanted, at: place.node, loop: place.shard),
-            sentNs: isWhole ? command.sentNs : cluster.timeNs, atNs: cluster.timeNs,
-            clockNs: state.clockReadNs, connection: connection.place)
+            atNs: cluster.timeNs,
+            clockNs: max(command.sentNs, state.clockReadNs), connection: connection.place)
         if isWhole { connection.commands[index].request = number } else { parts[origin] = number }
         cluster.observer?(.submitted(number))
     }

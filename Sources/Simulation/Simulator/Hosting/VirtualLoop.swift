@@ -16,6 +16,8 @@ final class VirtualLoop: SessionLoop {
         isReleased ? Now(monotonicNs: .max / 2, wallMs: 0) : cluster.machineNow(place.node)
     }
 
+    var passStartNs: UInt64 { now.monotonicNs }
+
     func readMonotonicNs() -> UInt64 { now.monotonicNs }
 
     func readWallUs() -> UInt64 { 1000 * now.wallMs }

@@ -165,7 +165,7 @@ final class Process {
         var intake = FIFO<ShardEvent>()
         /// The cells as the data plane has stored them, written or not: for the ledger.
         var cells = CellRecords()
-        /// The clocks, read once a pass; nil between passes.
+        /// The latest reading of the clocks; nil between passes.
         var passNow: Now?
         /// When that was.
         var clockReadNs: UInt64 = 0

@@ -183,7 +183,6 @@ struct NodeLoop {
             shard: target)
     }
 
-    /// A pass reads the clocks once.
     var now: Now { state.passNow ?? cluster.now(index) }
 
     /// Gives one event to the data plane; what follows is carried out after what is to be already.
@@ -206,8 +205,7 @@ struct NodeLoop {
         var isForward = false
         if case .received(.forward, _, _, _) = event { isForward = true }
         if isForward || state.plane.isAwaitingBegin(atNs: now.monotonicNs) {
-            state.passNow = cluster.now(index)
-            state.clockReadNs = cluster.timeNs
+            sessions.readClocks()
         }
         let now = now
         state.plane.apply(event, now: now, into: &effects)

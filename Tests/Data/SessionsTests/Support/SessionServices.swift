@@ -48,6 +48,8 @@ final class SessionServices: ClientServices, ClientTotals, @unchecked Sendable {
 final class StoppedLoop: SessionLoop {
     let now = Now(monotonicNs: 60_000_000_000, wallMs: 1_800_000_000_000)
 
+    var passStartNs: UInt64 { now.monotonicNs }
+
     func readMonotonicNs() -> UInt64 { now.monotonicNs }
     func readWallUs() -> UInt64 { 1000 * now.wallMs }
     func after(ms: UInt64, _ work: @escaping () -> Void) {}
