@@ -98,6 +98,23 @@ import Testing
         #expect(cluster[nodes[0]].process?.shards[0].plane.inFlightCount == 4)
     }
 
+    @Test(arguments: [ConsistencyMode.ordered, .linearizable])
+    func `a transaction finishes although its waiters fill the shard`(mode: ConsistencyMode) throws
+    {
+        let test = try SessionCluster { $0.inFlightMax = 4 }
+        test.setKeyspace("k", mode: mode)
+        let node = test.cluster.replicas(of: ObjectKey(Array("k".utf8)))[0]
+        try test.ask("SET k 0", at: node)
+        let script = try test.send("[INCR k, SLEEP 200, INCR k]", at: node)
+        test.cluster.wait(ms: 100)
+        for _ in 0..<10 { test.cluster.submit("INCR k", at: node) }
+        test.cluster.wait(ms: 20)
+        #expect(test.cluster[node].process?.shards[0].plane.inFlightCount == 4)
+        test.cluster.wait(ms: 400)
+        #expect(script.answered.map(\.reply.isError) == [false])
+        #expect(try test.ask("GET k", at: node) == .bulk("6"))
+    }
+
     @Test func `a transaction whose intents fill the logs is decided`() throws {
         let test = try SessionCluster { $0.bounds.writeBytes = 4000 }
         test.setKeyspace("k", mode: .linearizable)

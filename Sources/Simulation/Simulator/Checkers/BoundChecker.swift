@@ -1,9 +1,19 @@
 internal import MartletEngine
+internal import MartletPlacement
 
 /// Every queue stays within its bound, and nothing is left in any of them in the end.
 final class BoundChecker: Checker {
     let rule = Rule.queuesBounded
     private(set) var cases = 0
+    private let requestsMax: Int
+
+    /// Transactions have a reserve.
+    init(_ plan: Plan) {
+        let hasTransactions =
+            plan.workloads != nil || plan.regions != nil
+            || plan.pipelines != nil && plan.options.mode == .available
+        requestsMax = (hasTransactions ? 2 : 1) * plan.options.inFlightMax
+    }
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
@@ -19,7 +29,7 @@ final class BoundChecker: Checker {
         for node in scene.cluster.nodes {
             for shard in node.process?.shards ?? [] {
                 if shard.plane.inFlightCount > 0 || shard.pass.heldCount > 0 { cases += 1 }
-                check("requests", shard.plane.inFlightCount, options.inFlightMax, node, scene)
+                check("requests", shard.plane.inFlightCount, requestsMax, node, scene)
                 check("parked", shard.plane.parkedCount, options.parkedMax, node, scene)
                 // What is not written yet cannot be evicted.
                 guard !node.isDiskHeld, cacheBytesMax >= Self.cacheBytesRelevant else {

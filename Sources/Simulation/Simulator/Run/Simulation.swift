@@ -57,7 +57,7 @@ final class Simulation {
         workloads = all.compactMap(\.self)
         recovery = Recovery(scene: scene, plan: plan, workloads: workloads, scanner: scanner)
         checkers =
-            (hasKeys ? Self.makeKeyCheckers() : []) + Self.makeClusterCheckers()
+            (hasKeys ? Self.makeKeyCheckers() : []) + Self.makeClusterCheckers(plan)
             + (regions?.makeCheckers() ?? [])
         cluster.observer = { [unowned self] in observe($0) }
     }
@@ -75,9 +75,9 @@ final class Simulation {
         return general + CollectionKey.types.map { CollectionChecker($0) }
     }
 
-    private static func makeClusterCheckers() -> [any Checker] {
+    private static func makeClusterCheckers(_ plan: Plan) -> [any Checker] {
         [
-            DotChecker(), BoundChecker(), LivenessChecker(), TopologyChecker(), ChangeChecker(),
+            DotChecker(), BoundChecker(plan), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), EffectOrderChecker(), TreeChecker(),
             LevelChecker(),
         ]

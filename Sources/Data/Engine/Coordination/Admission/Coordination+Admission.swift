@@ -26,6 +26,15 @@ extension Coordination {
         commandCount >= limits.count || writes.bytes + remoteWrites.bytes >= limits.bytes
     }
 
+    /// The commands that fill a shard may be waiting for a transaction's locks. So the steps of
+    /// transactions that hold locks have as much room again.
+    @inline(__always)
+    func isFull(for request: Request) -> Bool {
+        guard isFull else { return false }
+        return !request.endsTransaction || commandCount >= 2 * limits.count
+            || writes.bytes + remoteWrites.bytes >= limits.bytes
+    }
+
     /// The reply to a linearizable read is held until a quorum has confirmed the leader.
     @inline(never)
     static func mayAnswerAtOnce(_ request: Request, _ context: inout ShardContext) -> Bool {
@@ -36,7 +45,8 @@ extension Coordination {
     /// cannot crowd them out.
     @inline(__always)
     func hasRoom(for request: Request) -> Bool {
-        !isFull && (queues.bytes < limits.bytes || request.operation.payloadSize < limits.smallSize)
+        !isFull(for: request)
+            && (queues.bytes < limits.bytes || request.operation.payloadSize < limits.smallSize)
     }
 
     /// Nil if the command may be routed.

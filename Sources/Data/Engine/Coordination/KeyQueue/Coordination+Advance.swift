@@ -53,7 +53,7 @@ extension Coordination {
     mutating func submit(
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if isFull, !Self.mayAnswerAtOnce(request, &context) {
+        if isFull(for: request), !Self.mayAnswerAtOnce(request, &context) {
             return rejectAsFull(request, &context)
         }
         defer { closeFallbackCopy(&store) }

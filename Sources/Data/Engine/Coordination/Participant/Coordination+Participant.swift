@@ -84,7 +84,7 @@ extension Coordination {
             }
             end(branch, mayCommit: mayCommit, &store, &context)
             if !isValidated { respond(to: request.origin, .integer(1), &context) }
-        case .prepare where step.confirms && isFull: rejectAsFull(request, &context)
+        case .prepare where step.confirms && isFull(for: request): rejectAsFull(request, &context)
         case .prepare where step.confirms:
             var request = request
             Self.markLocking(&request, &context)
