@@ -53,6 +53,17 @@ import Testing
         #expect(race.map(excuses.order) == [.orderedUnderFaults, .orderedUnderFaults])
     }
 
+    @Test func `the product's state prolongs an outage only up to a limit`() {
+        var outages = Outages()
+        outages.note(.link(1, 2), atNs: 0)
+        for time: UInt64 in 0...20 {
+            for part in [Outages.Part.link(1, 2), .link(1, 3)] {
+                outages.prolong(part, atNs: time * Self.second, nsMax: 5 * Self.second) { true }
+            }
+        }
+        #expect(outages.periods.map(\.endNs) == [6 * Self.second])
+    }
+
     @Test func `an outage excuses no call without a race, and no write that races with a read`() {
         let calls = [call("INCR", 0, at: 10), call("GET", 0, at: 10), call("INCR", 0, at: 12)]
         for time: UInt64 in 9...14 { fail(.down(replicas[1]), at: time) }

@@ -39,6 +39,8 @@ struct Outages {
         let startNs: UInt64
         /// Includes `aftermathNs`.
         var endNs: UInt64
+        /// The same without `prolong`.
+        var faultEndNs: UInt64
     }
 
     /// Peers probe a replica that they have skipped, and use it again, within this time.
@@ -53,15 +55,18 @@ struct Outages {
         let endNs = nowNs + durationNs + Self.aftermathNs
         if let index = latest[part.way], periods[index].endNs >= nowNs {
             periods[index].endNs = max(periods[index].endNs, endNs)
+            periods[index].faultEndNs = max(periods[index].faultEndNs, endNs)
         } else {
             latest[part.way] = periods.count
-            periods.append(Period(part: part, startNs: nowNs, endNs: endNs))
+            periods.append(Period(part: part, startNs: nowNs, endNs: endNs, faultEndNs: endNs))
         }
     }
 
-    /// Whether the part's latest period includes this time.
-    func lasts(_ part: Part, atNs nowNs: UInt64) -> Bool {
-        latest[part.way].map { periods[$0].endNs >= nowNs } ?? false
+    /// The product's state can prolong an outage, by at most `nsMax` in all, but never begin one.
+    mutating func prolong(_ part: Part, atNs nowNs: UInt64, nsMax: UInt64, if holds: () -> Bool) {
+        guard let index = latest[part.way], periods[index].endNs >= nowNs, holds() else { return }
+        let endNs = min(nowNs + Self.aftermathNs, periods[index].faultEndNs + nsMax)
+        periods[index].endNs = max(periods[index].endNs, endNs)
     }
 
     /// What was out at some time in `timeNs`, of these nodes and the links between them.
