@@ -1,6 +1,7 @@
 import MartletCausality
 import MartletCommands
 import MartletEssentials
+import MartletInjection
 import MartletMembership
 import MartletObjects
 import MartletPeerProtocol
@@ -27,6 +28,34 @@ import Testing
         }
         #expect(hasSeenAll("GETSET", r: 2))
         #expect(!hasSeenAll("GETSET", r: 1) && !hasSeenAll("SET", r: 2))
+    }
+
+    @Test(arguments: [InjectedBug?.none, .ignoresUncovered])
+    func `an overwrite supersedes an increment that it has missed`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let cluster = try Cluster(Cluster.Options())
+            cluster.network.rules[.init(from: 1, to: 3)] = .lose
+            let replies = [("INCR k", 1), ("SET k 100", 3), ("GET k", 2)].map { command, node in
+                let number = cluster.submit(command, at: node)
+                cluster.wait(ms: 100)
+                return cluster.clients[number].reply?.summary
+            }
+            #expect(replies == ["1", "OK", bug == nil ? "100" : "101"])
+        }
+    }
+
+    /// Without a majority, that value cannot have been acknowledged before the overwrite.
+    @Test(arguments: [InjectedBug?.none, .coversAtOnce])
+    func `an overwrite leaves a value that only one replica reports`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let (sent, id) = try overwritten()
+            var replica = sent
+            let record = try besideLast(replica).encoded()
+            replica.answer(
+                .wroteBeside(id: id, isDurable: true, wasKnown: false, record: record), from: 2)
+            replica.answer(.wrote(id: id, isDurable: true), from: 3)
+            #expect(replica.plane.counters.coverings == (bug == nil ? 0 : 1))
+        }
     }
 
     /// What the others hold may have come after its client had gone on through another node.

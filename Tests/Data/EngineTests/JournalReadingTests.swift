@@ -1,13 +1,16 @@
 import MartletCommands
 import MartletEssentials
+import MartletInjection
 import MartletMembership
 import MartletPlacement
+import MartletRESP
 import MartletRecords
 import Testing
 
 @testable import MartletEngine
 @testable import MartletEngineInterface
 @testable import MartletSessions
+@testable import MartletSimulator
 
 /// From the records that a journal writes to the pages of `DCHANGES`.
 @Suite struct JournalReadingTests {
@@ -191,6 +194,24 @@ import Testing
             forged[index] = text[index] == UInt8(ascii: "0") ? UInt8(ascii: "1") : UInt8(ascii: "0")
             #expect(throws: CommandFailure.self) { try JournalCursor(text: forged) }
             #expect(throws: CommandFailure.self) { try JournalCursor(text: Array(text[..<index])) }
+        }
+    }
+
+    @Test(arguments: [InjectedBug?.none, .journalsAtOneReplica])
+    func `a change is reported while the key's first replica is down`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let sessions = try SessionCluster()
+            let cluster = sessions.cluster
+            let replicas = cluster.replicas(of: ObjectKey(Array("k".utf8)))
+            cluster.governance.propose(
+                .setChangePolicy(.init(.everything, retentionSeconds: 60)), at: 1)
+            cluster.wait(ms: 3000)
+            let cursor = try #require(try sessions.ask("DCHANGES $").strings.first)
+            cluster.stop(replicas[0])
+            #expect(try sessions.ask("SET k v", at: replicas[1]) == .ok)
+            cluster.wait(ms: 1000)
+            let page = try sessions.ask("DCHANGES \(cursor)", at: replicas[1])
+            #expect(!page.isError && page.strings.contains("k") == (bug == nil), "\(page)")
         }
     }
 }

@@ -103,6 +103,26 @@ import Testing
         }
     }
 
+    @Test(arguments: [InjectedBug?.none, .appliesUncommitted])
+    func `an entry that a new leader has discarded never takes effect`(bug: InjectedBug?) throws {
+        try injecting(bug) {
+            let cluster = try makeCluster(nodes: 3)
+            let replicas = cluster.replicas(of: key)
+            let (first, second) = (replicas[0], replicas[1])
+            try call("SET k 1", at: first, cluster)
+            cluster.wait(ms: 2000)
+            cluster.network.withoutLogMessages = [first]
+            cluster.submit("SET k 2", at: first)
+            cluster.wait(ms: 100)
+            cluster.crash(first, losesPower: false)
+            cluster.network.withoutLogMessages = []
+            #expect(try call("GET k", at: second, cluster) == .bulk("1"))
+            cluster.start(first)
+            cluster.wait(ms: 20_000)
+            #expect(try call("GET k", at: first, cluster) == .bulk(bug == nil ? "1" : "2"))
+        }
+    }
+
     /// Only the first leader has the write. The second loses power right after a read, and the
     /// seed decides whether its disk or its follower's was faster.
     @Test(arguments: [InjectedBug?.none, .servesBeforeEmptyEntry])

@@ -73,8 +73,8 @@ extension InjectedBug {
         // A hint is one of the w copies of a write.
         case .dropsHintsEarly:
             Row(
-                "a hint is deleted when it is sent, not when it is acknowledged", .hints, seeds: 200
-            )
+                "a hint is deleted when it is sent, not when it is acknowledged", .hints,
+                seeds: 200, in: [.data], needs: [.focus, .noTrees], faults: [.flapping, .loss])
         case .dropsChangedHints:
             Row(
                 "delivery deletes a hint that has changed since it was sent", .hints, seeds: 5000,
@@ -176,7 +176,7 @@ extension InjectedBug {
                 [.strictlySerializable], seeds: 300, needs: [.races], features: [.registers])
         case .wakesNewestWaiter:
             Row(
-                "a key's home gives the newest waiter the turn", [.waitersServed], seeds: 100,
+                "the newest blocked client is woken first", [.waitersServed], seeds: 100,
                 needs: [.races], features: [.waiters])
         case .leaverKeepsTurn:
             Row(
@@ -195,7 +195,7 @@ extension InjectedBug {
         case .conditionAsksNobody:
             Row(
                 "a conditional SET or GETSET reads only the coordinator's copy", .order,
-                seeds: 1000, needs: [.quorums])
+                seeds: 1000, in: [.pipelines], needs: [.focus, .quorums], faults: [.loss, .cut])
         case .deadlineAsksNobody:
             Row(
                 "EXPIRE, PERSIST and GETEX read only the coordinator's copy", .order, seeds: 2000,
@@ -279,8 +279,7 @@ extension InjectedBug {
         case .ignoresUncovered:
             Row(
                 "an overwrite does not supersede values that its coordinator lacked",
-                [.plainCommands], seeds: 5000, in: [.pipelines],
-                needs: [.focus, .quorums, .noTrees], faults: [.loss, .cut])
+                test: "ContestTests")
         // The key vanishes, for reads and for scans.
         case .coversSuccessors:
             Row(
@@ -294,9 +293,7 @@ extension InjectedBug {
                 needs: [.focus, .quorums, .contests], faults: [.delay])
         case .coversAtOnce:
             Row(
-                "an overwrite supersedes concurrent values that may be later", [.plainCommands],
-                seeds: 5000, in: [.pipelines], needs: [.focus, .quorums, .contests],
-                faults: [.delay])
+                "an overwrite supersedes concurrent values that may be later", test: "ContestTests")
         case .ignoresSeenStamps:
             Row(
                 "a write's timestamp may precede those of the values that it supersedes",
@@ -400,8 +397,8 @@ extension InjectedBug {
         case .purgesByMajority:
             Row(
                 "tombstones are purged although one replica lacks them", [.purgedStaysGone],
-                seeds: 2000, in: [.data], needs: [.focus, .quickPurges],
-                faults: [.isolation, .oneWayCut])
+                seeds: 2000, in: [.data], needs: [.focus, .quickPurges, .lateSyncs],
+                faults: [.oneWayCut, .loss, .crash, .powerLoss])
         // The new write takes a dot that was purged.
         case .purgeReusesActors:
             Row(
@@ -506,12 +503,9 @@ extension InjectedBug {
             Row(
                 "a transaction's commit is queued behind a command that waits for its lock",
                 .isolation, seeds: 300, needs: [.races], features: [.transfers])
-        // A late write to a register can pass for one with an unknown outcome.
         case .appliesUncommitted:
             Row(
-                "a leader applies an entry before a majority has it", [.strictlySerializable],
-                seeds: 3000, needs: [.logs], faults: [.oneWayCut, .cut, .isolation, .crash],
-                features: [.queues, .streams, .bank])
+                "a leader applies an entry before a majority has it", test: "LogFailoverTests")
         case .readsWithoutConfirming:
             Row(
                 "a leader answers reads without confirming its ballot", [.strictlySerializable],
@@ -626,7 +620,7 @@ extension InjectedBug {
             Row(
                 "retiring a departed member's actor drops its live values",
                 [.nothingLost, .countersExact, .causalOrder], seeds: 1000, in: [.moves],
-                needs: [.focus, .spareNodes, .quickPurges])
+                needs: [.spareNodes, .quickPurges, .lull])
         case .countsMissMerges:
             Row("merges do not update the key count", [.keysCounted], seeds: 100)
         case .skipsDrain:
@@ -717,10 +711,7 @@ extension InjectedBug {
                 needs: [.focus, .sessions, .changes, .spareNodes, .oneReplica],
                 faults: [.isolation, .crash], features: [.registers, .sets])
         case .journalsAtOneReplica:
-            Row(
-                "only a key's first replica journals its changes", [.changesReported], seeds: 1000,
-                needs: [.focus, .sessions, .changes, .lateSyncs], faults: [.delay, .loss],
-                features: [.registers, .sets])
+            Row("only a key's first replica journals its changes", test: "JournalReadingTests")
         case .cutsDuringCommits:
             Row(
                 "a backup does not wait for transactions that are committing", [.backupsWhole],
@@ -783,7 +774,7 @@ extension InjectedBug {
         case .trustsRestoredLog:
             Row(
                 "a restored node trusts the votes and the log on its disk", .raftSafety,
-                seeds: 5000, in: [.agreement, .restores])
+                seeds: 5000, in: [.restores])
         case .trustsFewAnswers:
             Row(
                 "a restored node verifies its log with the first response alone", .raftSafety,
