@@ -43,7 +43,7 @@ def parse(arguments):
     parser.add_argument(
         "--seconds", type=float, help="how long (60, or until there were so many commands)")
     parser.add_argument(
-        "--commands", type=int, default=sys.maxsize, metavar="COUNT", help="end after so many")
+        "--commands", type=int, default=sys.maxsize, metavar="COUNT", help="end after at least so many")
     parser.add_argument("--seed", type=int, help="what is drawn (by chance, and printed)")
     parser.add_argument("--clients", type=int, default=4, metavar="COUNT", help="at once (4)")
     parser.add_argument("--nodes", type=int, default=1, metavar="COUNT", help="a cluster (1)")
@@ -66,8 +66,11 @@ def parse(arguments):
     if options.seconds is None:
         options.seconds = 60 if options.commands == sys.maxsize else math.inf
     for name in ("seconds", "commands", "clients", "nodes", "patience"):
-        if getattr(options, name) <= 0:
+        if not getattr(options, name) > 0:
             parser.error(f"'--{name}' must be more than 0")
+    for path in [options.program, *(options.replay or [])]:
+        if path and not path.is_file():
+            parser.error(f"there is no file {path}")
     return options
 
 

@@ -3,15 +3,16 @@
 # Takes `--binaries FOLDER [--soak]` off the arguments, exports them as BINARIES and SOAK, and
 # changes to the repository.
 
-[[ ${1-} != -h && ${1-} != --help ]] || { usage && exit 0; }
+[[ " $* " != *' -h '* && " $* " != *' --help '* ]] || { usage && exit 0; }
 [[ $* != --list ]] || set -- --binaries . --list
-[[ ${1-} == --binaries && -d ${2-} ]] || { usage >&2 && exit 2; }
+[[ ${1-} == --binaries && $# -gt 1 ]] || { usage >&2 && exit 2; }
+[[ -x $2/martlet || -d $2 && ${3-} == --list ]] || { echo "$0: $2 has no martlet" >&2 && exit 2; }
 BINARIES=$(cd "$2" && pwd)
 shift 2
 SOAK=
-if [[ ${1-} == --soak ]]; then
-    SOAK=yes
+for argument; do
     shift
-fi
+    if [[ $argument == --soak ]]; then SOAK=yes; else set -- "$@" "$argument"; fi
+done
 cd "$(dirname "${BASH_SOURCE[0]}")/../../.." || exit
 export BINARIES SOAK PYTHONPATH=$PWD/tools/lib
