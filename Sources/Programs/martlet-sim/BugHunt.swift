@@ -21,10 +21,8 @@ struct BugHunt: Sendable {
 
     init(_ options: Options) throws(Failure) {
         try Self.checkBuild()
-        let chosen = try options.bug.map { name throws(Failure) in [try Self.bug(named: name)] }
-        bugs = (chosen ?? BugSearch.all).map { bug in
-            options.unguidedSeeds.map { bug.unguided(options.spec, seedsMax: $0) } ?? bug
-        }
+        let names = options.bug.map { [$0] } ?? BugSearch.all.map(\.name)
+        bugs = try names.map { name throws(Failure) in try Self.bug(named: name, options) }
         firstSeed = options.firstSeed ?? 1
         kind = options.kind
         recordPath = options.recordPath
@@ -42,13 +40,13 @@ struct BugHunt: Sendable {
                 + "tools/build --profile soak martlet-sim")
     }
 
-    static func bug(named name: String) throws(Failure) -> BugSearch {
+    static func bug(named name: String, _ options: Options) throws(Failure) -> BugSearch {
         try checkBuild()
         guard let bug = BugSearch.all.first(where: { $0.name == name }) else {
-            let names = BugSearch.all.map(\.name).joined(separator: ", ")
+            let names = BugSearch.all.map(\.name).sorted().joined(separator: ", ")
             throw .usage("there is no such bug; there are \(names)")
         }
-        return bug
+        return options.unguidedSeeds.map { bug.unguided(options.spec, seedsMax: $0) } ?? bug
     }
 
     /// Hunts for some at once, and prints what was found; returns whether all were.
@@ -56,6 +54,10 @@ struct BugHunt: Sendable {
         let outcomes = hunt(jobs: options.jobs)
         for case .trouble(let text) in outcomes { throw .failed(text) }
         Output.write(options.wantsJSON ? json(outcomes).text + "\n" : text(outcomes))
+        if !options.wantsJSON {
+            let words = ["martlet-sim --bug BUG --seed SEED"] + options.replayFlags
+            Output.complain("again: \(words.joined(separator: " "))\n")
+        }
         return outcomes.allSatisfy { if case .caught = $0 { true } else { false } }
     }
 

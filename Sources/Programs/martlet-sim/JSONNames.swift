@@ -58,6 +58,13 @@ enum JSONNames {
         "fallbackCommands": "standIns", "fallbackWrites": "standInWrites",
         "keysCleanedUp": "keysShed", "recordsRepaired": "recordsHealed",
         "treeRequests": "treeQuestions",
-
+        "Raft cases": "agreement",
+        "calls for the Redis model, with final reads": "acknowledged in sessions",
+        "calls that match the Redis model": "of these, found strictly serializable",
+        "second candidate asks a restarted voter": "the same, after the voter's restart",
+        "crash between effects": "crash in a pass",
+        "power loss between effects": "power loss in a pass",
+        "refused writes invisible": "refusals hold",
+        "purges below the watermark": "watermarks cover",
     ]
 }

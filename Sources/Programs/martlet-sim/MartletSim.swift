@@ -44,10 +44,12 @@ internal import MartletSimulator
     }
 
     private static func runOne(_ seed: UInt64, _ options: Options) throws(Failure) -> ExitStatus {
-        let bug = try options.bug.map { name throws(Failure) in try BugHunt.bug(named: name) }
+        let bug = try options.bug.map { name throws(Failure) in
+            try BugHunt.bug(named: name, options)
+        }
         var result = try simulate(
             seed, options, with: bug, eventsMax: options.wantsTrace ? options.events : 0)
-        if !result.findings.isEmpty, !options.wantsTrace, !options.shrinks {
+        if !result.findings.isEmpty, !options.wantsTrace, !options.shrinks, needsEvents(result) {
             // The same run again, this time with its events.
             result = try simulate(seed, options, with: bug, eventsMax: options.events)
         }
@@ -62,13 +64,22 @@ internal import MartletSimulator
         return result.findings.isEmpty ? .done : .failed
     }
 
+    /// The last events say nothing about a key that a final check has faulted.
+    private static func needsEvents(_ result: SimulationResult) -> Bool {
+        !result.hasRecovered || result.history?.keys.isEmpty != false
+    }
+
     private static func simulate(
         _ seed: UInt64, _ options: Options, with bug: BugSearch? = nil, eventsMax: Int = 0
     ) throws(Failure) -> SimulationResult {
         do {
             let spec = bug?.spec ?? options.spec
-            if options.shrinks { return try Shrinker.shrink(seed, spec, eventsMax: eventsMax) }
-            return try spec.run(seed, eventsMax: eventsMax)
+            guard options.shrinks else { return try spec.run(seed, eventsMax: eventsMax) }
+            return try Shrinker.shrink(seed, spec, eventsMax: eventsMax) {
+                Output.complain(
+                    $0.findings.isEmpty
+                        ? "nothing to shrink\n" : "fails with " + Report.size(of: $0))
+            }
         } catch {
             throw .failed("seed \(seed): \(error)")
         }
@@ -80,7 +91,7 @@ internal import MartletSimulator
         let firstSeed = options.firstSeed ?? random.next() >> 32
         let startNs = SystemClock.monotonicNs()
         if !options.wantsJSON {
-            Output.write("first seed \(firstSeed), commit \(Report.commit)\n")
+            Output.write("first seed \(firstSeed), commit \(Build.commit)\n")
         }
         var progress = Progress(seeds: options.seeds)
         let totals = Soak(options, firstSeed: firstSeed).run(jobs: options.jobs) {
@@ -110,7 +121,9 @@ internal import MartletSimulator
                 Output.write("seed \(result.seed): \(finding.checker): \(finding.text)\n")
             }
         }
-        let result = try simulate(first.seed, options, eventsMax: options.events)
+        let result =
+            needsEvents(first)
+            ? try simulate(first.seed, options, eventsMax: options.events) : first
         Output.write("\n" + Report.text(of: result))
         let command = (["martlet-sim --seed \(first.seed)"] + options.replayFlags).joined(
             separator: " ")

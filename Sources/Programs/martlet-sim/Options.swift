@@ -183,7 +183,7 @@ struct Options: Sendable, Equatable {
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
             ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
             ("--record", "--seed"), ("--record", "--kind"), ("--unguided", "--record"),
-            ("--unguided", "--seed"), ("--strict-order", "--bug"),
+            ("--strict-order", "--bug"),
             ("--strict-order", "--bugs"),
         ] + emphasisConflicts where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
@@ -232,7 +232,9 @@ extension Options {
 
     /// The flags that a replay of one seed must repeat.
     var replayFlags: [String] {
-        [emphasis, isLong ? "--long" : nil, excusesRaces ? nil : "--strict-order"].compactMap(
-            \.self)
+        [
+            emphasis, isLong ? "--long" : nil, excusesRaces ? nil : "--strict-order",
+            unguidedSeeds.map { "--unguided \($0)" },
+        ].compactMap(\.self)
     }
 }

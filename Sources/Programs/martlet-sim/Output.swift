@@ -8,6 +8,14 @@ enum Output {
 
     static func complain(_ text: String) { CommandLineTool.write(text, to: .error) }
 
+    /// Text as one short line without control characters.
+    static func line(_ text: String, lengthMax: Int = 240) -> String {
+        let scalars = text.unicodeScalars
+        return scalars.prefix(lengthMax).map {
+            $0.properties.generalCategory == .control ? $0.escaped(asASCII: true) : String($0)
+        }.joined() + (scalars.count > lengthMax ? " …" : "")
+    }
+
     /// Text in columns, each as wide as it needs; the last one is not filled up. Columns in
     /// `right` stand to the right.
     static func columns(_ rows: [[String]], right: Set<Int> = []) -> String {

@@ -1,3 +1,4 @@
+internal import MartletBuild
 internal import MartletEssentials
 internal import MartletPlatform
 internal import MartletSimulator
@@ -7,7 +8,7 @@ enum Report {
     /// What broke, and how it came to that.
     static func text(of result: SimulationResult) -> String {
         var text = "seed \(result.seed): \(result.plan)\n"
-        text += "commit \(commit)\n"
+        text += "commit \(Build.commit)\n"
         if !result.events.isEmpty { text += self.text(of: result.events, title: "last events") }
         if let history = result.history, !history.events.isEmpty {
             let title =
@@ -16,18 +17,21 @@ enum Report {
             text += self.text(of: history.events, title: title)
         }
         for finding in result.findings {
-            text += "BROKEN at \(finding.timeMs) ms, \(finding.checker): \(finding.text)\n"
+            text += "BROKEN at \(finding.timeMs) ms, \(finding.checker): "
+            text += Output.line(finding.text, lengthMax: .max) + "\n"
         }
         if result.findings.isEmpty { text += "every rule was kept\n" }
         let hash = String(result.fingerprint, radix: 16)
-        text += "\(result.exercise.faults.total) faults and actions, "
-        text += "\(result.operationCount) operations\n"
-        return text + "\(result.virtualMs) virtual ms, trace hash \(hash)\n"
+        return text + size(of: result) + "\(result.virtualMs) virtual ms, trace hash \(hash)\n"
+    }
+
+    static func size(of result: SimulationResult) -> String {
+        "\(result.exercise.faults.total) faults and actions, \(result.operationCount) operations\n"
     }
 
     private static func text(of events: [TracedEvent], title: String) -> String {
         let rows = events.map {
-            ["\($0.timeUs / 1000).\(padded($0.timeUs % 1000)) ms", $0.who, $0.what]
+            ["\($0.timeUs / 1000).\(padded($0.timeUs % 1000)) ms", $0.who, Output.line($0.what)]
         }
         return "\n\(title):\n" + Output.columns(rows, right: [0]) + "\n"
     }
@@ -41,15 +45,13 @@ enum Report {
         var text = ""
         for (title, tally) in sections(totals) {
             text += "\n\(title):\n"
-            let rows = tally.rows.map { ["  " + $0.name, Figures.grouped($0.count)] }
+            let rows = tally.rows.sorted(by: <).map { ["  " + $0.name, Figures.grouped($0.count)] }
             text += Output.columns(rows, right: [1])
         }
-        for row in totals.exercise.checks.rows where row.count == 0 {
-            text += "\nWARNING: the checker '\(row.name)' never saw its case\n"
+        let unseen = (totals.exercise.checks.rows + totals.exercise.agreement.rows).count {
+            $0.count == 0
         }
-        for row in totals.exercise.agreement.rows where row.count == 0 {
-            text += "\nWARNING: no run saw '\(row.name)'\n"
-        }
+        if unseen > 0 { text += "\n\(unseen) checks and Raft cases above were never exercised\n" }
         text += self.text(of: totals.exercise.pairs)
         text += self.text(of: totals.exercise.coverage) + checkedShare(totals.exercise)
         let hours = Double(totals.virtualMs) / 3_600_000
@@ -96,17 +98,23 @@ enum Report {
         var members = [
             JSON.Member("firstSeed", .exact(firstSeed)),
             JSON.Member("seeds", .integer(totals.seeds)),
-            JSON.Member("commit", .string(commit)), JSON.Member("seconds", .number(seconds)),
+            JSON.Member("commit", .string(Build.commit)), JSON.Member("seconds", .number(seconds)),
             JSON.Member("virtualMs", .exact(totals.virtualMs)),
         ]
         for (title, tally) in sections(totals) {
-            let rows = tally.rows.map { JSON.Member(JSONNames.of($0.name), .integer($0.count)) }
-            members.append(JSON.Member(title, .object(rows)))
+            let rows = tally.rows.sorted(by: <).map {
+                JSON.Member(JSONNames.of($0.name), .integer($0.count))
+            }
+            members.append(JSON.Member(JSONNames.of(title), .object(rows)))
         }
         members.append(JSON.Member("acknowledged", .integer(totals.exercise.acknowledged)))
         members.append(
             JSON.Member(
                 "acknowledgedAndJudged", .integer(totals.exercise.acknowledgedAndJudged)))
+        members += [
+            JSON.Member("operationsTotal", .integer(totals.exercise.operations.total)),
+            JSON.Member("fullyCheckedTotal", .integer(totals.exercise.fullyChecked.total)),
+        ]
         let never = totals.exercise.pairs.neverExercised.map {
             JSON.array([.string(JSONNames.of($0.first)), .string(JSONNames.of($0.second))])
         }
@@ -138,22 +146,10 @@ enum Report {
             ("faults", totals.exercise.faults), ("requests", totals.exercise.requests),
             ("engine", totals.exercise.engine), ("checks", totals.exercise.checks),
             ("judged", totals.exercise.judged), ("excuses", totals.exercise.excuses),
-            ("agreement", totals.exercise.agreement),
+            ("Raft cases", totals.exercise.agreement),
             ("runs with", totals.exercise.pairs.happened),
             ("operations", totals.exercise.operations),
             ("fully checked", totals.exercise.fullyChecked),
         ]
     }
-
-    /// Of the working tree that the program is started in; a seed means something only with it.
-    static let commit: String = {
-        do throws(PlatformError) {
-            let head = try FileSystem.readText(".git/HEAD").prefix { !$0.isNewline }
-            guard head.hasPrefix("ref: ") else { return String(head) }
-            return String(
-                try FileSystem.readText(".git/" + head.dropFirst(5)).prefix { !$0.isNewline })
-        } catch {
-            return "unknown"
-        }
-    }()
 }

@@ -135,7 +135,7 @@ public struct PlainJudge {
                 CommandRecord.Answer.bytes(search.model.values[$0]).text
             }
             judgement.defects.append(
-                defect(.stale, act, "no order explains it, \(shown ?? "nothing") was there last"))
+                defect(.stale, act, "not linearizable, the last value was \(shown ?? "nil")"))
         }
     }
 

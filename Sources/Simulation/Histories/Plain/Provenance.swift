@@ -128,7 +128,7 @@ struct Provenance {
         }
         return fits
             ? .explained
-            : .unexplained(.invented, "no increments, each once, make that of what was set")
+            : .unexplained(.invented, "no subset of the increments gives that value")
     }
 
     private static func isSum(
@@ -154,7 +154,7 @@ struct Provenance {
             }
         }
         return tries > 0
-            ? .unexplained(.invented, "no suffixes, each once, make that of what was set")
+            ? .unexplained(.invented, "no subset of the appends gives that value")
             : .unknown
     }
 

@@ -15,7 +15,7 @@ struct AgreementOccasions {
             case .voteLost: "vote lost in a crash"
             case .entryLost: "entry lost in a crash"
             case .secondCandidate: "second candidate of a term asks a voter"
-            case .secondCandidateAfterRestart: "the same, after the voter's restart"
+            case .secondCandidateAfterRestart: "second candidate asks a restarted voter"
             case .openEntriesAtElection: "new leader with uncommitted entries"
             case .entriesReplaced: "entries replaced by a later leader's"
             case .votersReplaced: "change of voters replaced by a later leader's"

@@ -61,6 +61,7 @@ final class CollectionChecker: Checker {
         guard type != .hyperLogLog else { return }
         checkOrigins(elements, "the end state of \(Text.show(key.bytes))", commands, scene)
         for read in commands.reads {
+            cases += 1
             scene.shares.noteJudged(read.number, by: name)
             checkOrigins(read.elementsShown, read.text, commands, scene)
         }

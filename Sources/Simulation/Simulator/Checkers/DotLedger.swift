@@ -101,7 +101,8 @@ struct DotLedger {
         let expected = hasStagedKeys ? min(writes - staged - resent, stores.count - staged) : writes
         if found - returned > writes || found + full.count < expected {
             let keys = stores.map { Text.show($0.key.bytes) }
-            violations.append("node \(node) made \(writes) writes, \(found) dots: \(keys)")
+            violations.append(
+                "node \(node) made \(found) new dots for \(writes) writes: \(keys)")
         }
     }
 

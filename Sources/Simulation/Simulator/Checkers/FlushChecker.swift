@@ -85,7 +85,7 @@ final class FlushChecker: Checker {
         guard let entry = object.entries.first(where: { isCovered($0, key, by: stamp, scene) })
         else { return }
         let name = scene.cluster[node].name
-        scene.fail(self, "\(Text.show(key.bytes)): \(name) has taken \(entry.dot) past a flush")
+        scene.fail(self, "\(Text.show(key.bytes)): \(name) stores \(entry.dot), which was flushed")
     }
 
     /// Whether the flush covers an entry: by its stamp, or because its client had its answer before
@@ -160,7 +160,7 @@ final class FlushChecker: Checker {
                 guard object.entries.contains(where: { isCovered($0, key, by: stamp, scene) })
                 else { continue }
                 let text = "\(node.name) holds \(scene.cluster.text(key, on: node.index))"
-                scene.fail(self, "\(text) past a flush")
+                scene.fail(self, "\(text) after a flush")
             }
         }
         for key in scene.history.keys { checkWrites(key, scene) }

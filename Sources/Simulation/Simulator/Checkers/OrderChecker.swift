@@ -83,7 +83,7 @@ final class OrderChecker: Checker {
         cases += 1
         guard reply == expected else {
             let text = "\(operation.text) was answered \(Self.text(reply))"
-            return scene.fail(self, "\(text), not \(Self.text(expected))")
+            return scene.fail(self, "\(text), expected \(Self.text(expected))")
         }
         scene.shares.noteOrdered(operation.number)
         state.current = next

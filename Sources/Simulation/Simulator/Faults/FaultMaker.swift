@@ -135,7 +135,9 @@ final class FaultMaker: Workload {
     private func note(_ fault: Fault, _ node: Int) {
         made.add(fault.name)
         cluster.mix(UInt64(fault.rawValue))
-        cluster.trace.note(.faults, cluster[node].name, fault.name)
+        let isStall = fault == .loopStall || fault == .processStall
+        let length = isStall ? cluster[node].stall.map { " for \($0.ns / 1_000_000) ms" } : nil
+        cluster.trace.note(.faults, cluster[node].name, fault.name + (length ?? ""))
     }
 
     /// Returns false if it could not happen here.

@@ -12,13 +12,18 @@ public struct Shrinker {
     private var plan: Plan
     private var smallest: SimulationResult
     private var runsLeft: Int
+    private let progress: (SimulationResult) -> Void
 
-    /// The smallest failing run that was found, or the seed's own if that passes.
+    /// The smallest failing run that was found, or the seed's own if that passes. `progress` gets
+    /// the seed's own run, and each smaller one.
     public static func shrink(
-        _ seed: UInt64, _ spec: RunSpec, runsMax: Int = runsMax, eventsMax: Int = 0
+        _ seed: UInt64, _ spec: RunSpec, runsMax: Int = runsMax, eventsMax: Int = 0,
+        progress: @escaping (SimulationResult) -> Void = { _ in }
     ) throws -> SimulationResult {
         let plan = Plan(seed: seed, spec)
-        var shrinker = Shrinker(plan: plan, smallest: try SimulationResult(plan), runsLeft: runsMax)
+        var shrinker = Shrinker(
+            plan: plan, smallest: try SimulationResult(plan), runsLeft: runsMax, progress: progress)
+        progress(shrinker.smallest)
         var size = Int.max
         while !shrinker.smallest.findings.isEmpty, shrinker.smallest.size < size {
             size = shrinker.smallest.size
@@ -89,6 +94,7 @@ public struct Shrinker {
             if result.findings.first?.checker == smallest.findings.first?.checker,
                 result.size <= smallest.size
             {
+                if result.size < smallest.size { progress(result) }
                 (plan, smallest) = (candidate, result)
                 return true
             }

@@ -12,6 +12,8 @@ public struct SimulationResult: Sendable {
     public var findings: [Finding]
     /// Of the first finding.
     public var history: KeyHistory?
+    /// Whether the run got to its final checks, which judge what happened long before.
+    public var hasRecovered: Bool
     public var exercise: Exercise
     /// What clients have sent before the final reads.
     public var operationCount: Int
@@ -34,7 +36,7 @@ public struct SimulationResult: Sendable {
         let (scene, cluster) = (simulation.scene, simulation.scene.cluster)
         (seed, self.plan, exercise) = (plan.options.seed, plan.text, simulation.exercise)
         fingerprint = cluster.fingerprint
-        findings = scene.findings
+        (findings, hasRecovered) = (scene.findings, scene.isSettled)
         history = findings.first.map { KeyHistory(of: $0, scene, groups: simulation.groups) }
         operationCount =
             cluster.clients.requests.count { $0.atNs < scene.settledNs ?? .max }

@@ -146,15 +146,14 @@ struct Trace {
         case .execute(_, let words):
             return "execute " + words.prefix(2).map { Text.show($0) }.joined(separator: " ")
         case .executed(_, let reply): return "executed \(Text.show(Array(reply.prefix(80))))"
-        // Not of this target's concern.
-        default: return "\(message)"
+        default: return "\(message)".replacing(/Martlet\w+\./, with: "")
         }
     }
 
     private static func text(control bytes: [UInt8]) -> String {
         do {
             switch try ControlMessage(decoding: bytes) {
-            case .joinRequest: return "let me join"
+            case .joinRequest: return "join request"
             case .propose(_, .join): return "propose a join"
             case .propose(_, .setKeyspace(let prefix, let quorums, let n, let mode, _, let scope)):
                 let replicas =
@@ -176,18 +175,18 @@ struct Trace {
             case .levelRequest(let request): return "announce, at directory level \(request.level)"
             case .announcement(_, let build):
                 return "levels \(build.levels), directory level \(build.directoryLevel)"
-            case .inquiry: return "how far is moving?"
+            case .inquiry: return "move progress request"
             case .obstacles(let obstacles): return "\(obstacles.count) obstacles to the plan"
             case .progress(let progress):
                 return "settled in epoch \(progress.settledEpoch), verified \(progress.verified)"
             case .statistics: return "statistics"
             case .detector(let message): return "\(message.body)"
             case .consensus(let message): return text(message)
-            case .survey(_, let lost): return "without \(lost), what do you know?"
+            case .survey(_, let lost): return "recovery survey without \(lost)"
             case .surveyed(_, let survey):
                 return survey.obstacle.isEmpty
-                    ? "my log ends at \(text(survey.last))" : "not without them: \(survey.obstacle)"
-            case .clock(let message): return "common clock at \(message.commonMs)"
+                    ? "last entry \(text(survey.last))" : "refused: \(survey.obstacle)"
+            case .clock(let message): return "cluster clock at \(message.commonMs)"
             case .addresses(let notices):
                 return "addresses "
                     + notices.map { "\($0.node) at \($0.addresses.peer)" }.joined(separator: ", ")
@@ -201,21 +200,21 @@ struct Trace {
         let what =
             switch message.kind {
             case .voteRequest(let last, let election):
-                "\(election) election, my log ends at \(text(last))"
+                "RequestVote (\(election)), last entry \(text(last))"
             case .vote(let isGranted, let election):
-                "\(isGranted ? "yes" : "no") to the \(election) election"
+                "vote \(isGranted ? "granted" : "denied") (\(election))"
             case .append(let previous, let commitIndex, let entries):
-                "after \(text(previous)), committed \(commitIndex)"
+                "AppendEntries after \(text(previous)), committed \(commitIndex)"
                     + entries.map { ", \(text($0))" }.joined()
-            case .appended(let matchIndex): "have all to \(matchIndex)"
-            case .positionRequest: "where does your log end"
+            case .appended(let matchIndex): "appended up to \(matchIndex)"
+            case .positionRequest: "last entry request"
             case .position(let testimony, _): "\(testimony)"
             case .mismatched(let previousIndex, let hint):
-                "not after \(previousIndex), try \(hint)"
+                "log mismatch at \(previousIndex), retry from \(hint)"
             case .chunk(let position, let size, let offset, let part):
                 "snapshot \(text(position)), \(part.count) bytes at \(offset) of \(size)"
             case .chunkTaken(let index, let offset): "snapshot \(index) up to \(offset)"
-            case .takeOver: "take over"
+            case .takeOver: "TimeoutNow"
             }
         return "term \(message.term): \(what)"
     }

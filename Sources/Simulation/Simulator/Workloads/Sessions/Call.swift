@@ -69,8 +69,8 @@ final class Call {
     }
 
     var text: String {
-        let result = end.map { "\($0.reply.summary) at \($0.ns / 1000) µs" } ?? "no reply"
-        return "\(form) \(Text.show(commands)) at \(startNs / 1000) µs → \(result)"
+        let result = end.map { "\($0.reply.summary) at \($0.ns / 1_000_000) ms" } ?? "no reply"
+        return "\(form) \(Text.show(commands)) at \(startNs / 1_000_000) ms → \(result)"
     }
 }
 

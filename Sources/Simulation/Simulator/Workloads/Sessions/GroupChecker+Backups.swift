@@ -17,7 +17,7 @@ extension GroupChecker {
         cases.add(Rule.backupsWhole.rawValue)
         let contents = group.keys.map { backup.contents[$0] ?? [] }
         let title =
-            "the backup at \(backup.startNs / 1000) µs has \(Array(zip(group.keys, contents)))"
+            "the backup at \(backup.startNs / 1_000_000) ms has \(Array(zip(group.keys, contents)))"
         let popped = calls.filter { $0.commands[0][0].hasSuffix("POP") }.flatMap {
             $0.end?.reply.strings ?? []
         }

@@ -48,6 +48,7 @@ extension GroupChecker {
         guard !scene.hasLostAcknowledgedCopy(of: key) else { return excuse(.jobsWhole, .copyLost) }
         scene.fail(
             .jobsWhole,
-            "the job at \(job.startNs / 1000) µs has seen \(seen ?? "nothing") after \(last.text)")
+            "the job at \(job.startNs / 1_000_000) ms has seen \(seen ?? "nothing") after \(last.text)"
+        )
     }
 }

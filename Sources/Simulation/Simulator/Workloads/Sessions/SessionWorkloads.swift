@@ -249,7 +249,7 @@ final class SessionWorkloads: Workload {
         exercise.count(groups)
         exercise.checks.add(checker.cases)
         exercise.checks.add("linearizable", checker.ordered)
-        exercise.requests.add("acknowledged in sessions", checker.acknowledged)
-        exercise.requests.add("of these, found strictly serializable", checker.ordered)
+        exercise.requests.add("calls for the Redis model, with final reads", checker.acknowledged)
+        exercise.requests.add("calls that match the Redis model", checker.ordered)
     }
 }
