@@ -31,16 +31,17 @@ import Testing
     }
 
     @Test(arguments: [InjectedBug?.none, .ignoresUncovered])
-    func `an overwrite supersedes an increment that it has missed`(bug: InjectedBug?) throws {
+    func `an overwrite beats a missed value with a later timestamp`(bug: InjectedBug?) throws {
         try injecting(bug) {
             let cluster = try Cluster(Cluster.Options())
+            cluster[1].hiddenSkewMs = 500
             cluster.network.rules[.init(from: 1, to: 3)] = .lose
-            let replies = [("INCR k", 1), ("SET k 100", 3), ("GET k", 2)].map { command, node in
+            let replies = [("SET k a", 1), ("SET k b", 3), ("GET k", 2)].map { command, node in
                 let number = cluster.submit(command, at: node)
                 cluster.wait(ms: 100)
                 return cluster.clients[number].reply?.summary
             }
-            #expect(replies == ["1", "OK", bug == nil ? "100" : "101"])
+            #expect(replies == ["OK", "OK", bug == nil ? "b" : "a"])
         }
     }
 
