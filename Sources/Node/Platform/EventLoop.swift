@@ -164,8 +164,8 @@ public final class EventLoop: SerialExecutor, @unchecked Sendable {
 
     // MARK: On the loop
 
-    /// The clocks, read after the latest input from a socket or another thread. So no request sees a
-    /// time before it was sent, however long the pass has stalled.
+    /// The clocks, read after the latest input from a socket or another thread. So no request sees
+    /// a time before it was sent, however long the pass has stalled.
     public var now: Now {
         if let cachedNow { return cachedNow }
         let now = SystemClock.now()
