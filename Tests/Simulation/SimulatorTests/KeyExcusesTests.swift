@@ -31,6 +31,16 @@ import Testing
         for node in nodes { cluster[node].disk.tamper(ObjectKey(Array(name.utf8))) { $0 = nil } }
     }
 
+    @Test func `restoring an empty disk justifies new actors only at that node`() throws {
+        let (scene, checker) = (Scene(try Cluster(Cluster.Options())), ActorChecker())
+        scene.cluster.stop(1)
+        scene.cluster.wipe(1)
+        checker.observe(.doubted(node: 1), in: scene)
+        #expect(scene.findings.isEmpty)
+        checker.observe(.doubted(node: 2), in: scene)
+        #expect(scene.findings.count == 1)
+    }
+
     @Test(arguments: [(1, 0, true), (2, 0, false), (1, 3000, false)])
     func `only a prompt exit of its coordinator excuses a missing hint`(
         node: Int, afterMs: Int, isExcused: Bool

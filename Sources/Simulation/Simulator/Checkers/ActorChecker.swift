@@ -27,7 +27,8 @@ final class ActorChecker: Checker {
                 return
             }
             guard !filled.contains(node) else { return scene.excuse(self, .partitionReceived) }
-            guard !scene.damage.nodes.contains(node) else {
+            // Even a disk without keys knew which actors its node had used.
+            guard !scene.damage.nodes.contains(node), !scene.cluster[node].wasRestored else {
                 return scene.excuse(self, .copyLost)
             }
             let name = scene.cluster[node].name
