@@ -32,7 +32,8 @@ final class LivenessChecker: Checker {
             let sinceNs = max(request.atNs, scene.lastResumeNs)
             let timeoutNs = UInt64(request.consistency.timeoutMs) * 1_000_000
             guard cluster.timeNs > sinceNs + timeoutNs + Self.graceNs else { continue }
-            scene.fail(self, "request \(number) waits at \(node.name) past its timeout")
+            let text = scene.history.operation(number)?.text ?? "request \(number)"
+            scene.fail(self, "\(text) waits at \(node.name) past its timeout")
         }
     }
 }

@@ -83,9 +83,11 @@ struct Clients {
 
     /// Returns what nobody answers any more.
     @discardableResult
-    mutating func lose(at node: Int) -> [UInt64] {
-        let lost = open.filter { self[$0].node == node }
-        open = open.filter { self[$0].node != node }
+    mutating func lose(at node: Int, connection: Int? = nil) -> [UInt64] {
+        let lost = open.filter {
+            self[$0].node == node && (connection == nil || self[$0].connection == connection)
+        }
+        open.removeAll(where: Set(lost).contains)
         for number in lost { requests[Int(number) - 1].isLost = true }
         return lost
     }

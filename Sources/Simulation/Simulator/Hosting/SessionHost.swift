@@ -232,7 +232,15 @@ final class SessionHost: ClientHost {
 
     func report(_ wanted: NodeReport, done: @escaping (Reply) -> Void) { post { done(.ok) } }
 
-    func record(_ event: SessionEvent, of session: ClientSession) {}
+    func record(_ event: SessionEvent, of session: ClientSession) {
+        // A large reply whose source has gone ends its connection instead of its request.
+        guard case .closedInsideReply = event, let connection = connections[session.index] else {
+            return
+        }
+        for number in cluster.clients.lose(at: place.node, connection: connection.place) {
+            cluster.observer?(.lost(number))
+        }
+    }
 
     func noteForeground(ns: UInt64) {}
 }
