@@ -106,7 +106,7 @@ import Testing
     {
         var coordination = makeCoordination()
         _ = try load()
-        coordination.admit(request(.set([7]), on: key), &store, &context)
+        coordination.receive(request(.set([7]), on: key), &store, &context)
         try #require(sent.map(\.to) == peers)
         let id = try #require(sent[0].message.requestID)
         coordination.noteWritten(id, by: peers[0], isDurable: true, &store, &context)
@@ -121,7 +121,7 @@ import Testing
     @Test mutating func `the coordinator of reads asks another where one fails`() throws {
         var coordination = makeCoordination()
         _ = try load()
-        coordination.admit(request(.get, on: key), &store, &context)
+        coordination.receive(request(.get, on: key), &store, &context)
         try #require(sent.count == 1)
         let id = try #require(sent[0].message.requestID)
         coordination.noteRead(id, .failed, from: sent[0].to, &store, &context)
@@ -133,7 +133,7 @@ import Testing
 
     @Test mutating func `the coordinator of forwards passes a replica's answer on`() throws {
         var coordination = makeCoordination()
-        coordination.admit(request(.get, on: foreignKey), &store, &context)
+        coordination.receive(request(.get, on: foreignKey), &store, &context)
         let (node, message) = try #require(sent.first)
         #expect(
             context.routing.primaries(of: context.routing.partition(of: foreignKey)).contains(node))

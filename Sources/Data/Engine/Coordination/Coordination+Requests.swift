@@ -98,7 +98,7 @@ extension Coordination {
     ) {
         let request = forwarding.receive(
             id, consistency, arguments, link: link, header, conditions, &replies, &context)
-        if let request = consume request { admit(request, &store, &context) }
+        if let request = consume request { receive(request, &store, &context) }
     }
 
     // MARK: Locks

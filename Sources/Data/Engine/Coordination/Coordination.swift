@@ -10,7 +10,7 @@ internal import MartletRecords
 ///
 /// A command waits only in its `KeyQueue`. Quorum reads, forwarding and transactions are ways to
 /// run the head of a queue: they hold IDs, and wake the queue when they end. Start reading at
-/// `admit` in `Coordination+Advance.swift`.
+/// `receive` in `Coordination+Advance.swift`.
 ///
 /// Its parts own their state, and get the other parts that they need as arguments. Each may use
 /// only those in the rows below it, and read the table of `Branches`:

@@ -6,7 +6,12 @@ internal import MartletPlacement
 internal import MartletRecords
 
 extension Request {
-    @inline(__always) var isTransactionStep: Bool { locking == .claims || locking == .exempt }
+    @inline(__always) var isTransactionStep: Bool { kind == .begin || kind == .step }
+
+    /// When an optimistic read's command began; nil for any other request.
+    @inline(__always) var stableSinceNs: UInt64? {
+        if case .optimisticRead(let sinceNs) = kind { sinceNs } else { nil }
+    }
 
     /// Whether it resets the key's idle time and protects it from eviction. As in Redis, `TOUCH`
     /// does so even after `CLIENT NO-TOUCH`.
@@ -32,10 +37,10 @@ extension Request {
 
     /// Replaces an operation that was parsed from its forwarded form by the original.
     mutating func unwrap(_ now: Now) {
-        mayStream = StreamedRead.isWrapped(operation)
+        if StreamedRead.isWrapped(operation) { kind = .streamedRead }
         if case .step(let step) = operation.engineOperation { operation = .step(step) }
         if case .optimisticRead(let inner, let start) = operation.engineOperation {
-            (operation, stableSinceNs) = (inner, start.monotonicNs(now))
+            (operation, kind) = (inner, .optimisticRead(sinceNs: start.monotonicNs(now)))
         }
     }
 

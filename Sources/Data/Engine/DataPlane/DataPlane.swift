@@ -53,7 +53,7 @@ public struct DataPlane: Sendable {
         swap(&context.effects, &effects)
         defer { swap(&context.effects, &effects) }
         switch consume event {
-        case .requested(let request): coordination.admit(request, &store, &context)
+        case .requested(let request): coordination.receive(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
         case .instructed(.transactionRecovered(let id, let outcome)):
             coordination.noteRecovered(id, isResolved: outcome == .resolved, &store, &context)

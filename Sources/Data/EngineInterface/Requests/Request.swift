@@ -25,43 +25,31 @@ public struct Request: Sendable {
         }
     }
 
-    /// What the command needs of its key's lock: see `Coordination+Locks.swift`.
-    package enum Locking: Sendable {
-        case none
-        case wanted
-        /// Its transaction keeps the lock afterwards.
-        case kept
-        /// A `SET` that runs under the lock, after every primary has shown its copy.
-        case granted
-        /// A `SET` that has waited for too long.
-        case waived
-        /// The first step of a `Transaction` on the key, which keeps the lock.
-        case claims
+    /// How the request is isolated from others. The engine dispatches on it once, in `execute`.
+    package enum Kind: Sendable, Equatable {
+        /// A read, a blind write, or any command in `available` mode.
+        case plain
+        /// A read whose reply may be a `ReplyHandle` if it is large.
+        case streamedRead
+        /// See `OptimisticRead`. The time is when its command began, by the monotonic clock.
+        case optimisticRead(sinceNs: UInt64)
+        /// It depends on the key's value, and so locks the key.
+        case stateDependent
+        /// A `SlotTransaction`.
+        case block
+        /// A block's read of a watched key, whose lock the block keeps.
+        case watch
+        /// The first step of a transaction on the key. Its branch keeps the lock.
+        case begin
         /// A later step, which has the lock or does without it.
-        case exempt
-        /// Any command that has found a transaction on its key.
-        case queued
+        case step
     }
-
     public var origin: Origin
     public var key: ObjectKey
     public var operation: Operation
     public var consistency: Consistency
-    package var locking = Locking.none
-    /// See `TransactionStep.usesReserve`.
-    package var usesReserve = false
-    /// Whether the key's last write has seen the same time as this command.
-    package var hasOwnClock = false
-    /// Whether it runs on a transaction's private copy of the key.
-    package var isInBranch = false
-    /// Whether a replica has refused its lock for that of a round with another arbiter.
-    package var wasRefused = false
-    /// Whether an arbiter has failed to show its copy: see `RoundLocks.reliesOnArbiter`.
-    package var locksArbiterFirst = false
-    /// Whether a `ReplyHandle` may take the place of a large reply.
-    public var mayStream = false
-    /// See `KeyRequest.stableSinceNs`.
-    public var stableSinceNs: UInt64 = 0
+    /// Its sender sets the kinds of reads and of a block's parts, and the engine the others.
+    package var kind = Kind.plain
     /// A write must not start from this time on, by this node's monotonic clock: the node that
     /// forwarded it has stopped waiting.
     public var beginByNs: UInt64 = .max

@@ -282,8 +282,11 @@ public final class ClientSession {
         var routed = Request(
             origin: .client(number.rawValue), key: key, operation: request.operation,
             consistency: options.quorums.resolve(request, desk))
-        routed.stableSinceNs = request.stableSinceNs
-        routed.mayStream = mayStream
+        if request.stableSinceNs != 0 {
+            routed.kind = .optimisticRead(sinceNs: request.stableSinceNs)
+        } else if mayStream {
+            routed.kind = .streamedRead
+        }
         host.submit(consume routed)
     }
 

@@ -51,7 +51,7 @@ extension Coordination {
 
     /// Nil if the command may be routed.
     @inline(__always)
-    mutating func checkAdmission(
+    mutating func checkBarriers(
         of command: PendingCommand, isCleared: Bool, _ context: inout ShardContext
     ) -> Step? {
         if let suspension {

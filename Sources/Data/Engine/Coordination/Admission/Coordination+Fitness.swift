@@ -18,29 +18,30 @@ extension Coordination {
     /// Nil if this node coordinates the command.
     @inline(__always)
     mutating func deferIfUnfit(
-        _ request: Request, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Step? {
         guard store.hasLaggingKeys || context.isSpaceLow || context.disk.isStalled else {
             return nil
         }
-        return deferToFitterPeer(request, replicas, &store, &context)
+        return deferToFitterPeer(command, replicas, &store, &context)
     }
 
     @inline(never)
     private mutating func deferToFitterPeer(
-        _ request: Request, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Step? {
+        let request = command.request
         // A transaction's later steps belong to its branch.
-        guard request.locking != .exempt else { return nil }
+        guard request.kind != .step else { return nil }
         if Self.leavesToPeers(request.key, replicas, &store, &context) {
             guard request.mayBeForwarded else {
                 refuse(request, CoordinationError.catchingUp, .unreadable, &context)
                 return .done
             }
         } else {
-            guard request.mayBeForwarded, Self.hasFitterPeer(for: request, replicas, &context)
+            guard request.mayBeForwarded, Self.hasFitterPeer(for: command, replicas, &context)
             else { return nil }
         }
         // Another coordinator would not see a write that this node has yet to replicate.
@@ -63,9 +64,9 @@ extension Coordination {
     }
 
     private static func hasFitterPeer(
-        for request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
+        for command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Bool {
-        let isRead = request.operation.kind == .read
+        let isRead = command.request.operation.kind == .read
         if context.isSpaceExhausted {
             // It could not even store a newer copy. A peer below its floor still has its reserve.
             return replicas.nodes[..<replicas.primaries].contains {
@@ -77,7 +78,7 @@ extension Coordination {
         case .serving, .catchingUp, .unreachable: return false
         case .noSpace:
             // Its own copy alone would lack the writes that it has forwarded.
-            let isQuorumRead = isRead && request.needsRead(replicas)
+            let isQuorumRead = isRead && command.needsRead(replicas)
             return !isQuorumRead
                 && context.routing.countPeers(in: replicas, asFitAs: .catchingUp) > 0
         case .stalled: return context.routing.countPeers(in: replicas, asFitAs: .noSpace) > 0

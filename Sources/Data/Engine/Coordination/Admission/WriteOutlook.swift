@@ -61,14 +61,15 @@ struct WriteOutlook {
     /// Whether this node, and enough others for the quorum, have disk space for the write.
     @inline(never)
     static func hasSpace(
-        for request: Request, _ needs: WriteNeeds, size: Int, _ context: inout ShardContext
+        for request: Request, _ needs: WriteNeeds, size: Int, usesReserve: Bool = false,
+        _ context: inout ShardContext
     ) -> Bool {
         var (request, needs) = (request, needs)
         // `XGROUP CREATE` with `MKSTREAM`.
         if needs.space == .bookkeeping, size == 0, !request.operation.mayUseReserve {
             needs.space = .growth
         }
-        if request.usesReserve { needs.space = min(needs.space, .bookkeeping) }
+        if usesReserve { needs.space = min(needs.space, .bookkeeping) }
         let ownMax: WriteNeeds.Space =
             context.routing.featureLevel >= .diskReserve ? .bookkeeping : .expiry
         if context.isSpaceExhausted || context.isSpaceLow && needs.space > ownMax { return false }

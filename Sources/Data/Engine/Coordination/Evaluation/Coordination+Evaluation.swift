@@ -15,7 +15,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) {
         let evaluation = Evaluator.evaluate(
-            command.request, handle: handle, as: shown, &store, &context)
+            command.request, handle: handle, in: EvaluationScope(shown: shown), &store, &context)
         let error = Self.fallbackError(
             command.request, evaluation, handle, as: shown, hasPrimary: hasPrimary, &store)
         if let error { return rejectForQuorum(command.request.origin, error, &context) }
@@ -47,7 +47,7 @@ extension Coordination {
                 // Another replica may have space.
                 return refuse(command.request, reply, .diskFull, &context)
             }
-            if command.request.stableSinceNs != 0,
+            if command.request.stableSinceNs != nil,
                 !isStable(command.request, handle, &store, &context)
             {
                 return respond(to: origin, TransactionStep.busy, &context)

@@ -14,6 +14,20 @@ enum Evaluation {
     case write(Reply, ObjectMutation)
 }
 
+/// What an evaluation depends on besides its request and the object.
+struct EvaluationScope {
+    /// The object that a read shows instead of the cached one.
+    var shown: ObjectSnapshot?
+    /// Whether every primary has shown its copy, so that a redundant write can be left out.
+    var hasSeenAll = false
+    /// Whether it runs on a transaction's private copy of the key.
+    var isInBranch = false
+    /// Whether the key's last write has seen the same time as this command.
+    var hasOwnClock = false
+    /// See `TransactionStep.usesReserve`.
+    var usesReserve = false
+}
+
 /// Evaluates commands on objects in memory.
 enum Evaluator {
     /// The clock skew between members that is considered normal.
@@ -21,12 +35,12 @@ enum Evaluator {
 
     /// Evaluates the command on a cached object, or on the snapshot that it is to show.
     static func evaluate(
-        _ request: Request, handle: CacheHandle, as shown: ObjectSnapshot? = nil,
+        _ request: Request, handle: CacheHandle, in scope: EvaluationScope = EvaluationScope(),
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Evaluation {
         if case .dynamoImport(let record) = request.operation.engineOperation {
             let evaluation = evaluate(
-                importing: record, handle: handle, as: shown, &store, &context)
+                importing: record, handle: handle, as: scope.shown, &store, &context)
             guard case .write = evaluation,
                 !WriteOutlook.hasSpace(for: request, WriteNeeds(.growth), size: 0, &context)
             else { return bounded(evaluation, request, on: Object(), &context) }
@@ -34,24 +48,25 @@ enum Evaluator {
         }
         return store.withEntry(handle) { entry in
             guard entry.spill == nil else {
-                return evaluate(request, onLarge: &entry, as: shown, &context)
+                return evaluate(request, onLarge: &entry, in: scope, &context)
             }
             if entry.size >= context.work.bounds.sizeMin, request.operation.kind == .read {
                 context.work.spend(request.operation.workload(onValueOf: Int(entry.size)))
             }
             // A reply can repeat the elements of a small collection.
             if entry.object.needsCollections {
-                return evaluate(request, onLarge: &entry, as: shown, &context)
+                return evaluate(request, onLarge: &entry, in: scope, &context)
             }
-            return evaluate(request, on: &entry, as: shown, &context)
+            return evaluate(request, on: &entry, in: scope, &context)
         }
     }
 
-    /// - Parameter shown: the object that a read shows instead of the cached one.
     static func evaluate(
-        _ request: Request, on cached: inout CacheEntry, as shown: ObjectSnapshot? = nil,
+        _ request: Request, on cached: inout CacheEntry,
+        in scope: EvaluationScope = EvaluationScope(),
         _ context: inout ShardContext
     ) -> Evaluation {
+        let shown = scope.shown
         let evaluation: Evaluation
         switch request.operation.engineOperation {
         case .dynamoGet:
@@ -95,13 +110,14 @@ enum Evaluator {
                 } else {
                     makeInput(cached.object, &context)
                 }
-            if !request.hasOwnClock {
+            if !scope.hasOwnClock {
                 input.nowMs = evaluationMs(request.operation, &cached, as: shown, context.now)
             }
             if context.feed.tracks, input.exists, request.operation.kind == .read {
                 context.noteRead(of: cached.key, lasting: (shown?.object ?? cached.object).lifetime)
             }
-            if request.mayStream, let handle = beginStreaming(request, input, &context) {
+            if request.kind == .streamedRead, let handle = beginStreaming(request, input, &context)
+            {
                 return .reply(handle, isFound: true)
             }
             let precomputed =
@@ -112,7 +128,7 @@ enum Evaluator {
                     nowMs: input.ttlClockMs)
             let outcome = precomputed ?? request.operation.evaluate(input)
             guard let mutation = outcome.mutation,
-                !outcome.isRedundant || mayMissWrites(request, &context)
+                !outcome.isRedundant || mayMissWrites(request, scope, &context)
             else {
                 return bounded(
                     .reply(outcome.reply, isFound: input.exists), request, on: cached.object,
@@ -123,7 +139,7 @@ enum Evaluator {
             }
             evaluation = .write(outcome.reply, .plain(mutation))
         }
-        if context.routing.isFollowing, case .write = evaluation, !request.isInBranch,
+        if context.routing.isFollowing, case .write = evaluation, !scope.isInBranch,
             request.key.database != .system
         {
             return .reply(FollowingSpecs.readOnly)
@@ -132,7 +148,7 @@ enum Evaluator {
             case .write(_, let mutation) = evaluation,
             !WriteOutlook.hasSpace(
                 for: request, WriteNeeds(mutation, of: request.operation),
-                size: cached.object.payloadSize, &context)
+                size: cached.object.payloadSize, usesReserve: scope.usesReserve, &context)
         {
             return .reply(CoordinationError.diskFull)
         }
@@ -141,7 +157,9 @@ enum Evaluator {
 
     /// Whether another replica may have a write of the key that the command has not seen.
     @inline(never)
-    private static func mayMissWrites(_ request: Request, _ context: inout ShardContext) -> Bool {
+    private static func mayMissWrites(
+        _ request: Request, _ scope: EvaluationScope, _ context: inout ShardContext
+    ) -> Bool {
         let replicas = context.routing.replicas(of: request.key)
         // Another region may have removed what makes this write redundant, or may lack it.
         if let remote = replicas.remote,
@@ -149,7 +167,7 @@ enum Evaluator {
         {
             return !context.routing.access(to: request.key).isLogged
         }
-        return request.locking != .granted && (replicas.holders > 1 || !replicas.isHeldHere)
+        return !scope.hasSeenAll && (replicas.holders > 1 || !replicas.isHeldHere)
             && !context.routing.access(to: request.key).isLogged
     }
 

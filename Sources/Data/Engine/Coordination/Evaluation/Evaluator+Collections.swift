@@ -25,11 +25,12 @@ extension Evaluator {
     /// What a command costs on a large collection is known only afterwards, mostly by its reply.
     @inline(never)
     static func evaluate(
-        _ request: Request, onLarge entry: inout CacheEntry, as shown: ObjectSnapshot?,
+        _ request: Request, onLarge entry: inout CacheEntry,
+        in scope: EvaluationScope = EvaluationScope(),
         _ context: inout ShardContext
     ) -> Evaluation {
-        let evaluation = evaluate(request, on: &entry, as: shown, &context)
-        guard !entry.object.isCorrupt, shown?.object.isCorrupt != true else {
+        let evaluation = evaluate(request, on: &entry, in: scope, &context)
+        guard !entry.object.isCorrupt, scope.shown?.object.isCorrupt != true else {
             return .reply(CoordinationError.unreadable)
         }
         if request.operation.kind == .read, context.usesPages, entry.spill != nil,

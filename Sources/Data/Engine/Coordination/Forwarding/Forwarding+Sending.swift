@@ -85,8 +85,8 @@ extension Forwarding {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
         // A slot's transactions are isolated only at one coordinator.
-        if queues[id].command.request.operation.isTransaction { order = order.inPreferenceOrder }
-        let isBegin = queues[id].command.request.locking == .claims
+        if queues[id].command.request.kind == .block { order = order.inPreferenceOrder }
+        let isBegin = queues[id].command.request.kind == .begin
         var best: (node: NodeNumber?, fitness: Fitness) = (nil, .unreachable)
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]
@@ -155,9 +155,9 @@ extension Forwarding {
             forward.endsNs = endsNs
         }
         var operation =
-            request.stableSinceNs == 0
-            ? request.operation : forwardedRead(request, to: node, context)
-        if request.mayStream { operation = StreamedRead.wrap(operation) }
+            request.stableSinceNs.map { forwardedRead(request, sinceNs: $0, to: node, context) }
+            ?? request.operation
+        if request.kind == .streamedRead { operation = StreamedRead.wrap(operation) }
         let message = PeerMessage.forward(
             id: number | (request.consistency.leavesUseUnchanged ? ForwardRequest.noTouch : 0),
             consistency: consistency,

@@ -9,8 +9,9 @@ internal import MartletRecords
 
 /// The path of every command, from its arrival until it is evaluated, rejected or waiting.
 ///
-/// `attempt` runs a command or says what it needs. If it needs something, `wait` starts that and
-/// parks the command's lane. Whatever ends the wait calls `advance`, which attempts the head again.
+/// `attempt` takes a command through its stages, and runs it or says what it needs. If it needs
+/// something, `wait` starts that and parks the command's lane. Whatever ends the wait calls
+/// `advance`, which attempts the head again.
 extension Coordination {
     /// The result of an attempt to run a command.
     enum Step {
@@ -35,7 +36,7 @@ extension Coordination {
 
     /// Takes a command from a client or a forwarding peer.
     @inline(__always)
-    mutating func admit(
+    mutating func receive(
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if !participant.branches.isEmpty, takeStep(request, &store, &context) { return }
@@ -58,7 +59,7 @@ extension Coordination {
         }
         defer { closeFallbackCopy(&store) }
         lastSequence += 1
-        Self.markLocking(&request, &context)
+        request.classify(&context)
         let command = PendingCommand(
             request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
         // A transaction must not wait for another while it holds other keys.
@@ -130,7 +131,7 @@ extension Coordination {
             let step = attempt(command, isCleared: isCleared, turn, &store, &context)
             if injected(.loadsChangeOrder), turn.handle != nil { reorder(lane, after: step) }
             if wait(lane, for: step, &store, &context) { return }
-            if command.request.operation.isTransaction { queues.clear(lane, through: nil) }
+            if command.request.kind == .block { queues.clear(lane, through: nil) }
             turn.isGranted = false
         }
         queues.close(lane)
@@ -166,140 +167,6 @@ extension Coordination {
         }
     }
 
-    // MARK: One command
-
-    private mutating func attempt(
-        _ command: PendingCommand, isCleared: Bool, _ turn: Turn, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) -> Step {
-        if let step = checkAdmission(of: command, isCleared: isCleared, &context) { return step }
-        if forwarding.branchHost(for: command.request, &context) != nil { return .forward }
-        if context.routing.linearizable.isUsed,
-            let step = attemptLogged(command, turn, &store, &context)
-        {
-            return step
-        }
-        let replicas = replicas(of: command.request.key, &context)
-        if context.routing.hasUnreachable, Self.awaitsVerdict(command, replicas, &context) {
-            return .wait(.retry)
-        }
-        guard replicas.isServedHere else {
-            return attemptElsewhere(command, replicas, turn, &store, &context)
-        }
-        if let step = deferIfUnfit(command.request, replicas, &store, &context) { return step }
-        guard clockJudgement == .sound else {
-            // This replica's intents block their keys until it has recovered them.
-            if command.request.mayBeForwarded, command.request.isRecoveryStep,
-                !participant.branches.contains(command.request.key),
-                context.routing.canReachPrimary(of: replicas)
-            {
-                return .forward
-            }
-            return refuseForClock(command.request, &context)
-        }
-        if startupLinks.isWaiting,
-            startupLinks.delays(command, replicas, nowNs: context.now.monotonicNs)
-        {
-            return .wait(.retry)
-        }
-        if command.request.operation.isTransaction {
-            return startTransaction(command, replicas, &context)
-        }
-        let awaited = turn.handle.flatMap { store.isFallbackCopy($0) ? nil : $0 }
-        let found = awaited ?? store.find(command.request.key, &context)
-        if context.work.isPressed {
-            // A command that has waited for a read keeps its place until it is evaluated.
-            let hasTurn = turn.isGranted || awaited != nil && command.request.needsRead(replicas)
-            let line = HeavyWork.line(
-                for: command.request.operation,
-                size: found.map { store.size(of: $0, isPassSpent: context.work.isSpent) },
-                hasTurn: hasTurn, context.work)
-            if let line { return .wait(line) }
-        }
-        guard let handle = found else { return .load(ofHints: false) }
-        if awaitsPages(command, handle, &store, &context) { return .wait(.retry) }
-        return attempt(command, on: handle, replicas, &store, &context)
-    }
-
-    /// Continues once the object is in memory.
-    @inline(__always)
-    private mutating func attempt(
-        _ command: PendingCommand, on handle: CacheHandle, _ replicas: ReplicaSet,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Step {
-        guard !store.hasMergedRemoteValue(handle) else { return .awaitOverwrite }
-        if command.request.stableSinceNs != 0, !isStable(command.request, handle, &store, &context)
-        {
-            respond(to: command.request.origin, TransactionStep.busy, &context)
-            return .done
-        }
-        if lockService.intents.doubtCount > 0,
-            let step = lockService.awaitDecision(command.request, &replies, &context)
-        {
-            return step
-        }
-        if !replies.failedWrites.isEmpty,
-            let step = probeQuorum(before: command, handle, replicas, &store, &context)
-        {
-            return step
-        }
-        if command.request.isTransactionStep {
-            return attemptStep(command, on: handle, replicas, &store, &context)
-        }
-        if lockService.meetsTransaction(command.request), replicas.isHeldHere {
-            return .lock(handle, replicas)
-        }
-        if command.request.needsRead(replicas) {
-            let isAttached =
-                context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
-            return isAttached ? .done : .read(handle, replicas)
-        }
-        if meetsLock(command.request, replicas, &context) { return .lock(handle, replicas) }
-        evaluate(command, on: handle, replicas, &store, &context)
-        return .done
-    }
-
-    /// This node is no verified primary of the key. It forwards the command, or coordinates it as
-    /// a fallback from its hints. A forwarded command is never forwarded again.
-    @inline(never)
-    private mutating func attemptElsewhere(
-        _ command: PendingCommand, _ replicas: ReplicaSet, _ turn: Turn,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Step {
-        let request = command.request
-        if !ownWrites.isEmpty, ownWrites.contains(ConnectionKey(request.origin, request.key)) {
-            return .wait(.ownWrite)
-        }
-        let canForward = request.mayBeForwarded && context.routing.canReachPrimary(of: replicas)
-        if replicas.isUnverified, replicas.isHeldHere || request.operation.isTransaction {
-            if canForward { return .forward }
-            refuse(request, CoordinationError.unverified, .unreadable, &context)
-            return .done
-        }
-        // A pipeline that has started on the fallback copy stays there, to see its own writes.
-        let hasStarted = turn.handle.map { store.isFallbackCopy($0) } ?? false
-        let mayStart = !canForward && context.isSloppy(request.key, replicas)
-        let mayGoOn = hasStarted && !(canForward && request.operation.isTransaction)
-        guard replicas.own != nil, mayStart || mayGoOn else {
-            if request.mayBeForwarded { return .forward }
-            refuse(request, CoordinationError.topologyChanging, .epoch, &context)
-            return .done
-        }
-        guard clockJudgement == .sound else { return refuseForClock(request, &context) }
-        if request.operation.isTransaction { return startTransaction(command, replicas, &context) }
-        guard store.hints.isKnown(request.key) else { return .load(ofHints: true) }
-        if !hasStarted { context.counters.fallbackCommands += 1 }
-        let handle = store.openFallbackCopy(of: request.key, &context)
-        closeFallbackCopy(&store)
-        fallbackCopy = handle
-        return attempt(command, on: handle, replicas, &store, &context)
-    }
-
-    @inline(__always)
-    private mutating func closeFallbackCopy(_ store: inout ReplicaStore) {
-        if let handle = fallbackCopy.take() { store.unpin(handle) }
-    }
-
     /// Starts what the lane's head needs, and parks the lane. Returns false if the head has left
     /// the lane instead.
     private mutating func wait(
@@ -318,7 +185,7 @@ extension Coordination {
             return forwarding.forwardBatch(of: lane, conditions, &logs, &queues, &replies, &context)
         case .lock(let handle, let replicas):
             let head = queues.head(of: lane)
-            if lockService.meetsTransaction(queues[head].command.request) {
+            if lockService.meetsTransaction(queues[head].command) {
                 lockService.queueBehindTransaction(head, &queues, &context)
             } else {
                 requireLock(for: head, &context)

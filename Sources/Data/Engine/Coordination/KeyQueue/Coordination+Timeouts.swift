@@ -50,7 +50,7 @@ extension Coordination {
         let state = queues[queues[lane].queue].state
         if case .loading(let token) = state { return !storeWaiters.isLoading(token, &store) }
         guard let round = reads.round(of: state), queues.head(of: lane) != id else { return false }
-        return !queues[id].command.request.needsRead(round.replicas)
+        return !queues[id].command.needsRead(round.replicas)
     }
 
     /// Whether the lane's new head may not need what the old one waited for.
@@ -60,7 +60,7 @@ extension Coordination {
         }
         guard let round = reads.round(of: queues[queues[lane].queue].state) else { return false }
         return queues.servedHead(of: lane)
-            .map { !queues[$0].command.request.needsRead(round.replicas) } ?? true
+            .map { !queues[$0].command.needsRead(round.replicas) } ?? true
     }
 
     /// Stops a load, or the wait for an overwrite, that no lane waits for any more. A read ends by
@@ -97,7 +97,7 @@ extension Coordination {
                 context.counters.lateDrops += 1
                 let ns = context.now.monotonicNs - command.arrivedNs
                 refuse(request, CoordinationError.diskTimeout(ns: ns), .late, &context)
-            } else if let round = reads.round(of: state), request.needsRead(round.replicas) {
+            } else if let round = reads.round(of: state), command.needsRead(round.replicas) {
                 if isServed { for node in round.awaitedNodes { context.noteTimeout(of: node) } }
                 let shortfall = isServed ? round.quorum.shortfall : nil
                 rejectRead(command, shortfall, round.replicas, &context)
@@ -109,7 +109,8 @@ extension Coordination {
             replies.rejectUnasked(command, mayHaveRun: false, &context)
         case .line(.retry) where replies.failedWrites.awaitsProbe(request, &context):
             rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
-        case .line(.retry) where lockService.intents.contains(request.key) || request.wasRefused:
+        case .line(.retry)
+        where lockService.intents.contains(request.key) || command.lock.wasRefused:
             rejectForQuorum(
                 request.origin,
                 .error("NOQUORUM", .notDone, "the key is held by a transaction that has not ended"),
@@ -135,7 +136,7 @@ extension Coordination {
     ) -> Bool {
         let (command, lane) = (queues[id].command, queues[id].lane)
         let (key, queue) = (command.request.key, queues[lane].queue)
-        guard context.routing.featureLevel >= .intents, command.request.locking != .exempt else {
+        guard context.routing.featureLevel >= .intents, command.request.kind != .step else {
             return false
         }
         let isHeld =

@@ -60,7 +60,8 @@ extension Coordination {
             return respond(to: command.request.origin, CoordinationError.abandoned, &context)
         }
         var command = command
-        Self.markLocking(&command.request, &context)
+        command.request.classify(&context)
+        if command.request.kind == .stateDependent { command.lock.need = .none }
         let lane = queues.lane(for: command.request) ?? queues.openLane(for: command.request)
         queues.add(command, to: lane, atFront: true)
         if queues[lane].wait != .forwardedBatch { queues.park(lane, .line(.restart)) }

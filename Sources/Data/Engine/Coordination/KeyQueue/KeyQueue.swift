@@ -102,6 +102,29 @@ struct PendingCommand: Sendable {
     var arrivedNs: UInt64
     /// Its place in the shard's order of arrival, from 1.
     var sequence: UInt64
+    var lock = LockState()
 
     var deadlineNs: UInt64 { arrivedNs + UInt64(request.consistency.timeoutMs) * 1_000_000 }
+}
+
+/// What a command has learned about its key's lock while it waited.
+struct LockState: Sendable {
+    /// What it needs beyond its request's kind.
+    enum Need: Sendable {
+        case none
+        /// A blind write has found the key locked, and waits for the lock.
+        case behindLock
+        /// It has found a transaction on the key, and waits for the lock.
+        case behindTransaction
+        /// Every primary has granted the lock and shown its copy.
+        case granted
+        /// A blind write has waited for too long.
+        case waived
+    }
+
+    var need = Need.none
+    /// Whether a replica has refused or delayed its round.
+    var wasRefused = false
+    /// Whether an arbiter has failed to show its copy: see `RoundLocks.reliesOnArbiter`.
+    var asksArbiterFirst = false
 }

@@ -54,6 +54,11 @@ struct KeyQueues: Sendable {
         @inline(__always) _modify { yield &lanes[id].batch }
     }
 
+    subscript(lockOf id: EntryID) -> LockState {
+        @inline(__always) get { entries[id].command.lock }
+        @inline(__always) _modify { yield &entries[id].command.lock }
+    }
+
     @inline(__always) func next(after id: LaneID) -> LaneID? { lanes.next(after: id) }
     @inline(__always) func next(after id: EntryID) -> EntryID? { entries.next(after: id) }
 
@@ -87,7 +92,7 @@ struct KeyQueues: Sendable {
     @inline(__always)
     private static func isExempt(_ request: Request) -> Bool {
         if injected(.queuesStepsBehindWaiters) { return false }
-        return request.locking == .exempt
+        return request.kind == .step
     }
 
     /// All lanes, in the order in which their heads arrived. Scans the slab.
@@ -265,12 +270,12 @@ struct KeyQueues: Sendable {
             nextLane = next(after: lane)
             var (nextEntry, served) = (lanes[lane].commands.first, 0)
             while let id = nextEntry, served < Self.servedMax, isCleared(id),
-                !entries[id].command.request.operation.isTransaction,
+                entries[id].command.request.kind != .block,
                 !entries[id].command.request.isTransactionStep
             {
-                if entries[id].command.request.needsRead(replicas) {
+                if entries[id].command.needsRead(replicas) {
                     guard entries[id].command.request.consistency.readsLike(consistency),
-                        isLocking || !entries[id].command.request.needsLock(replicas)
+                        isLocking || !entries[id].command.needsLock(replicas)
                     else { break }
                     deadlineNs = max(deadlineNs, entries[id].command.deadlineNs)
                 } else if served == 0 {

@@ -28,59 +28,23 @@ extension Coordination {
     /// The longest wait for a lock at a node that is suspect already.
     private static let suspectWaitNs: UInt64 = 100_000_000
 
-    /// Marks a command that needs its key's lock whatever other commands do.
-    @inline(__always)
-    static func markLocking(_ request: inout Request, _ context: inout ShardContext) {
-        if context.routing.regions.areSeveral { adaptToRegions(&request, &context) }
-        if request.stableSinceNs != 0 { return requireMajorityIfStrict(&request, &context) }
-        if let step = request.operation.transactionStep {
-            request.usesReserve = step.usesReserve
-            request.locking = if case .begin = step.kind { .claims } else { .exempt }
-            return requireMajorityIfStrict(&request, &context)
-        }
-        guard request.operation.kind == .readModifyWrite, request.operation.readsReplicas,
-            context.isOrdered(request.key) || request.operation.alwaysLocks
-        else { return }
-        request.locking = .wanted
-        requireMajorityIfStrict(&request, &context)
-    }
-
-    /// Commands that depend on a strict key must meet each other's locks, intents and writes.
-    @inline(never)
-    private static func requireMajorityIfStrict(
-        _ request: inout Request, _ context: inout ShardContext
-    ) {
-        guard context.routing.isStrict(request.key),
-            request.key.database != .system || context.routing.isFollowing
-        else { return }
-        let primaries = context.routing.replicas(of: request.key).primaries
-        var quorums = request.consistency.quorums
-        for name in [Quorums.Name.r, .pr, .w, .pw]
-        where 2 * (quorums[name]?.count(of: primaries) ?? 0) <= primaries {
-            quorums[name] = .quorum
-        }
-        request.consistency = request.consistency.replaced(by: quorums)
-    }
-
     /// Whether the command is a plain `SET` that must wait for the lock, since somebody has it.
     @inline(__always)
     mutating func meetsLock(
-        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Bool {
         if injected(.overwritesLockedKeys) { return false }
-        guard !lockService.keyLocks.isEmpty, request.locking == .none,
-            request.operation.kind == .blindWrite
+        guard !lockService.keyLocks.isEmpty, command.lock.need == .none,
+            command.request.kind == .plain, command.request.operation.kind == .blindWrite
         else { return false }
-        return replicas.canLock && lockService.keyLocks.contains(request.key)
-            && keptLocks[request.key] == nil && context.isOrdered(request.key)
+        let key = command.request.key
+        return replicas.canLock && lockService.keyLocks.contains(key) && keptLocks[key] == nil
+            && context.isOrdered(key)
     }
-
     /// Makes such a `SET` wait for a locking round, but no longer than the round waits for locks.
     mutating func requireLock(for id: EntryID, _ context: inout ShardContext) {
-        queues.update(id) { request in
-            request.locking = .wanted
-            request.consistency = request.consistency.withoutReadQuorum
-        }
+        queues[lockOf: id].need = .behindLock
+        queues.update(id) { $0.consistency = $0.consistency.withoutReadQuorum }
         let command = queues[id].command
         let waitNs = context.lockWaitNs(timeoutMs: command.request.consistency.timeoutMs)
         queues.setTimer(of: id, atNs: min(command.deadlineNs, context.now.monotonicNs + waitNs))
@@ -89,9 +53,7 @@ extension Coordination {
     /// Lets a `SET` whose timer has run out go ahead without the lock. Returns whether it was one.
     mutating func waiveLock(for id: EntryID, _ context: inout ShardContext) -> Bool {
         let request = queues[id].command.request
-        guard request.locking == .wanted, request.operation.kind == .blindWrite else {
-            return false
-        }
+        guard queues[lockOf: id].need == .behindLock else { return false }
         let waitedNs = context.now.monotonicNs - queues[id].command.arrivedNs
         if case let waitNs = context.lockWaitNs(timeoutMs: request.consistency.timeoutMs),
             waitedNs < waitNs
@@ -100,12 +62,12 @@ extension Coordination {
             queues.setTimer(of: id, atNs: min(command.deadlineNs, command.arrivedNs + waitNs))
             return false
         }
-        guard !lockService.meetsTransaction(request) else {
+        guard !lockService.meetsTransaction(queues[id].command) else {
             lockService.queueBehindTransaction(id, &queues, &context)
             return false
         }
         context.counters.lockTimeouts += 1
-        queues.update(id) { $0.locking = .waived }
+        queues[lockOf: id].need = .waived
         return true
     }
 
@@ -118,7 +80,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> RoundLocks {
         let request = command.request
-        guard keptLocks[request.key] == nil || request.locking == .claims else {
+        guard keptLocks[request.key] == nil || request.kind == .begin else {
             var locks = RoundLocks()
             locks.isLocking = true
             return locks
@@ -128,7 +90,7 @@ extension Coordination {
         )
         // A strict transaction cannot do without the locks of a majority.
         let needsStalled =
-            !stalledPeers.isEmpty && request.locking == .claims
+            !stalledPeers.isEmpty && request.kind == .begin
             && context.routing.isStrict(request.key)
             && 2
                 * replicas.nodes[..<replicas.primaries].count {
@@ -153,7 +115,7 @@ extension Coordination {
         locks.mode = LockMode(
             isExclusive: false, locks.arbiterNodes(of: replicas), claim: request.claim)
         // An arbiter that lags or is full may lack the previous holder's write.
-        var afterArbiters = request.locksArbiterFirst
+        var afterArbiters = command.lock.asksArbiterFirst
         for place in 0..<replicas.holders
         where locks.arbiters.contains(place)
             && context.routing.fitness(of: replicas.nodes[place]) != .serving
@@ -166,9 +128,10 @@ extension Coordination {
             && lockService.keyLocks.claimsEndNs(on: request.key) != nil
         // The timeout of a queued command includes its wait for transactions.
         let queuedNs =
-            request.locking == .queued ? UInt64(request.consistency.timeoutMs) * 1_000_000 : 0
+            command.lock.need == .behindTransaction
+            ? UInt64(request.consistency.timeoutMs) * 1_000_000 : 0
         // Nodes may disagree about the arbiter for long, and the key must stay writable.
-        if request.wasRefused, request.locking != .claims, !locks.followsTransaction,
+        if command.lock.wasRefused, request.kind != .begin, !locks.followsTransaction,
             context.routing.featureLevel >= .intents,
             context.now.monotonicNs >= command.arrivedNs + max(waitNs / 2, queuedNs / 4)
         {
@@ -273,7 +236,7 @@ extension Coordination {
         if injected(.trustsUnreadableArbiter) { return }
         _ = reads.rounds.update(id) { $0.isStale = true }
         for lane in queues.waitingLanes(of: round.queue) {
-            queues.update(queues.head(of: lane)) { $0.locksArbiterFirst = true }
+            queues[lockOf: queues.head(of: lane)].asksArbiterFirst = true
         }
     }
 
@@ -405,7 +368,7 @@ extension Coordination {
             if queues[lane].commands.count == 0 {
                 queues.close(lane)
             } else {
-                queues.update(queues.head(of: lane)) { $0.wasRefused = true }
+                queues[lockOf: queues.head(of: lane)].wasRefused = true
                 park(lane, in: .retry, &context)
             }
         }

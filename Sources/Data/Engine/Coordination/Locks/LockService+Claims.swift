@@ -14,12 +14,14 @@ internal import MartletReplication
 /// command that finds such a lock takes a lock itself, which puts it in the arbiter's queue.
 extension LockService {
     @inline(__always)
-    func meetsTransaction(_ request: Request) -> Bool {
-        if injected(.readsPassTransactions), request.operation.kind == .read { return false }
-        return keyLocks.claimCount > 0 && request.locking != .queued && request.locking != .kept
-            && keyLocks.claimsEndNs(on: request.key) != nil
+    func meetsTransaction(_ command: PendingCommand) -> Bool {
+        if injected(.readsPassTransactions), command.request.operation.kind == .read {
+            return false
+        }
+        return keyLocks.claimCount > 0 && command.lock.need != .behindTransaction
+            && command.request.kind != .watch
+            && keyLocks.claimsEndNs(on: command.request.key) != nil
     }
-
     /// Makes the command lock its key. If its client is here, it also waits for the transaction's
     /// whole lease, as it would wait for a script in Redis.
     mutating func queueBehindTransaction(
@@ -30,15 +32,15 @@ extension LockService {
             if request.operation.kind == .blindWrite {
                 request.consistency = request.consistency.withoutReadQuorum
             }
-            request.locking = .queued
             request.consistency.timeoutMs += extraMs
         }
+        queues[lockOf: id].need = .behindTransaction
     }
 
     /// The same for a transaction that waits for another, once.
     mutating func extendWaitOfClaim(_ id: EntryID, _ now: Now, _ queues: inout KeyQueues) {
         let command = queues[id].command
-        guard command.request.locking == .claims, command.arrivedNs == now.monotonicNs else {
+        guard command.request.kind == .begin, command.arrivedNs == now.monotonicNs else {
             return
         }
         let extraMs = waitForClaimsMs(command.request, now)
@@ -60,7 +62,7 @@ extension LockService {
     mutating func awaitDecision(
         _ request: Request, _ replies: inout Replies, _ context: inout ShardContext
     ) -> Coordination.Step? {
-        guard request.locking != .exempt, intents.blocks(request.key, isOrdered: true, &context)
+        guard request.kind != .step, intents.blocks(request.key, isOrdered: true, &context)
         else { return nil }
         guard request.claim?.mayWait == false else { return .wait(.retry) }
         replies.respond(to: request.origin, TransactionStep.busy, &context)

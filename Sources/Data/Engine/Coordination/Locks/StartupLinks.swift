@@ -31,7 +31,10 @@ struct StartupLinks: Sendable {
     @inline(never)
     func delays(_ command: PendingCommand, _ replicas: ReplicaSet, nowNs: UInt64) -> Bool {
         let request = command.request
-        guard request.locking == .claims || request.locking == .wanted,
+        let locks =
+            request.kind == .begin || command.lock.need == .behindLock
+            || request.kind == .stateDependent && command.lock.need == .none
+        guard locks,
             nowNs < command.arrivedNs + UInt64(request.consistency.timeoutMs) * 250_000
         else { return false }
         return (0..<replicas.primaries).contains {

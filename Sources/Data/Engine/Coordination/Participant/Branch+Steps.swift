@@ -8,7 +8,7 @@ internal import MartletReplication
 extension Branch {
     /// - Parameter stage: makes a write on the branch.
     mutating func run(
-        _ request: Request, partOf command: String,
+        _ request: Request, partOf command: String, usesReserve: Bool,
         _ context: inout ShardContext, stage: (Mutation, inout Branch, inout ShardContext) -> Void
     ) -> Reply {
         invariant(!isPrepared, "a prepared branch cannot change")
@@ -23,17 +23,14 @@ extension Branch {
         }
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
-        var request = request
-        request.isInBranch = true
-        var (plain, needsReserve) = (request, false)
-        plain.usesReserve = false
-        plain.hasOwnClock = hasWrites
-        if isComplete { plain.locking = .granted }
-        var evaluation = Evaluator.evaluate(plain, onLarge: &staged.entry, as: nil, &context)
-        if request.usesReserve, case .reply(CoordinationError.diskFull, _) = evaluation {
+        var scope = EvaluationScope(
+            hasSeenAll: isComplete, isInBranch: true, hasOwnClock: hasWrites)
+        var needsReserve = false
+        var evaluation = Evaluator.evaluate(request, onLarge: &staged.entry, in: scope, &context)
+        if usesReserve, case .reply(CoordinationError.diskFull, _) = evaluation {
             needsReserve = true
-            evaluation = Evaluator.evaluate(
-                request, onLarge: &staged.entry, as: nil, &context)
+            scope = EvaluationScope(isInBranch: true, usesReserve: true)
+            evaluation = Evaluator.evaluate(request, onLarge: &staged.entry, in: scope, &context)
         }
         context.now = now
         var result: Reply
@@ -68,7 +65,7 @@ extension Branch {
             }
         }
         var parts = [result, flags]
-        if request.usesReserve {
+        if usesReserve {
             parts += [.integer(Int64(growth)), .integer(needsReserve ? 1 : 0)]
         }
         return .array(parts)

@@ -17,7 +17,8 @@ extension Coordination {
         _ request: Request, _ handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        let (key, sinceNs, now) = (request.key, request.stableSinceNs, context.now)
+        guard let sinceNs = request.stableSinceNs else { fatalError("the read is not optimistic") }
+        let (key, now) = (request.key, context.now)
         if lockService.keyLocks.claimCount > 0, lockService.keyLocks.claimsEndNs(on: key) != nil {
             return false
         }
@@ -39,16 +40,17 @@ extension Forwarding {
     /// The read, with a time by the clock of `node` that is no later than its command's start.
     @inline(never)
     mutating func forwardedRead(
-        _ request: Request, to node: NodeNumber, _ context: borrowing ShardContext
+        _ request: Request, sinceNs startNs: UInt64, to node: NodeNumber,
+        _ context: borrowing ShardContext
     ) -> Operation {
         let now = context.now
         guard context.routing.featureLevel >= .intents else {
-            let ageNs = now.monotonicNs - min(now.monotonicNs, request.stableSinceNs)
+            let ageNs = now.monotonicNs - min(now.monotonicNs, startNs)
             let ageMs = ageNs / 1_000_000 + Evaluator.clockDifferenceMsMax
             return OptimisticRead.operation(
                 request.operation, since: .wall(ms: now.wallMs - min(now.wallMs, ageMs)))
         }
-        let sinceNs = clocks.leastNs(node, atNs: request.stableSinceNs, nowNs: now.monotonicNs)
+        let sinceNs = clocks.leastNs(node, atNs: startNs, nowNs: now.monotonicNs)
         return OptimisticRead.operation(request.operation, since: .monotonic(ns: sinceNs))
     }
 }

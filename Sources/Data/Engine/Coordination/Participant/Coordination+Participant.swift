@@ -87,7 +87,7 @@ extension Coordination {
         case .prepare where step.confirms && isFull(for: request): rejectAsFull(request, &context)
         case .prepare where step.confirms:
             var request = request
-            Self.markLocking(&request, &context)
+            request.classify(&context)
             let branch = participant.branches[at: index]
             confirmInRegions(
                 branch.staged.base, then: .null, to: request,

@@ -67,9 +67,11 @@ struct Participant: Sendable {
             replies.respond(to: request.origin, TransactionStep.lost, &context)
         case .run(let operation, let command):
             var inner = request
-            (inner.operation, inner.usesReserve) = (operation, step.usesReserve)
+            inner.operation = operation
             branches[at: index].setClock(step.nowMs)
-            let reply = branches[at: index].run(inner, partOf: command, &context) {
+            let reply = branches[at: index].run(
+                inner, partOf: command, usesReserve: step.usesReserve, &context
+            ) {
                 store.stage($0, in: &$1.staged, nowMs: $1.nowMs, mayRetire: $1.isComplete, &$2)
             }
             replies.respond(to: request.origin, reply, &context)

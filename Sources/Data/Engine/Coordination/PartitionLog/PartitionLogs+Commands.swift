@@ -24,9 +24,9 @@ extension PartitionLogs {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Coordination.Step? {
         let request = command.request
-        if access.isDraining, request.locking != .exempt, !request.isPartOfSlotTransaction {
+        if access.isDraining, request.kind != .step, !request.isPartOfSlotTransaction {
             // The change may be waiting for another key of its transaction.
-            guard request.locking == .claims,
+            guard request.kind == .begin,
                 context.now.monotonicNs >= command.arrivedNs + Branch.shortLeaseNs
             else { return .wait(.retry) }
             replies.respond(to: request.origin, TransactionStep.lost, &context)
@@ -51,7 +51,7 @@ extension PartitionLogs {
             all[partition.index].state.map { $0.isServing && $0.resignNs == .max } ?? false
         if injected(.servesBeforeEmptyEntry), isFirstLeader(of: partition) { isServing = true }
         guard isServing else { return .wait(all[partition.index].line) }
-        guard request.locking != .exempt else {
+        guard request.kind != .step else {
             return endStepWithoutLock(command, partition, &queues, &replies, &context)
         }
         if isLocked(request.key) {
@@ -67,12 +67,12 @@ extension PartitionLogs {
     /// The reply to a request that never reaches a log.
     private static func refusal(ofLogged request: Request) -> Reply? {
         if request.isPartOfSlotTransaction { return CoordinationError.blockNotAtomic }
-        if request.stableSinceNs != 0 { return TransactionStep.busy }
+        if request.stableSinceNs != nil { return TransactionStep.busy }
         switch request.operation.engineOperation {
         case .transaction: return CoordinationError.blockNotAtomic
         case .dynamoImport, .evict: return Evaluator.unfit
         case .step(let step):
-            return request.locking == .claims && !step.id.isLinearizable
+            return request.kind == .begin && !step.id.isLinearizable
                 ? TransactionStep.needsLog : nil
         case nil, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .version, .idleTime,
             .fencingToken, .optimisticRead:
@@ -107,7 +107,7 @@ extension PartitionLogs {
             last = entry
             staged = store.privateCopy(of: handle, as: staged.entry.object)
         }
-        if command.request.locking == .claims {
+        if command.request.kind == .begin {
             beginLock(
                 command, staged, after: last, expiryMs: expiryMs, partition, branches, &queues,
                 &replies, &context)
@@ -125,7 +125,7 @@ extension PartitionLogs {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (request, nowMs) = (command.request, context.now.wallMs)
-        switch Evaluator.evaluate(request, onLarge: &staged.entry, as: nil, &context) {
+        switch Evaluator.evaluate(request, onLarge: &staged.entry, &context) {
         case .reply(let reply, let isFound):
             context.counters.reads += 1
             if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }

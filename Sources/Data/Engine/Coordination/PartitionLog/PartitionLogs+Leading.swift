@@ -110,7 +110,7 @@ extension PartitionLogs {
     // MARK: Locks
 
     func hasLock(for request: Request, _ partition: PartitionID) -> Bool {
-        guard lockCount > 0, request.locking == .exempt,
+        guard lockCount > 0, request.kind == .step,
             let id = all[partition.index].state?.locks[request.key]?.id
         else { return false }
         return id == request.operation.transactionStep?.id

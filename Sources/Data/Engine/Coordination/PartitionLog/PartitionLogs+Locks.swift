@@ -74,7 +74,7 @@ extension PartitionLogs {
             {
                 stage(.plain(removal), in: &branch.staged, nowMs: branch.nowMs, &context)
             }
-            let reply = branch.run(inner, partOf: name, &context) {
+            let reply = branch.run(inner, partOf: name, usesReserve: step.usesReserve, &context) {
                 mutation, branch, context in
                 stage(.plain(mutation), in: &branch.staged, nowMs: branch.nowMs, &context)
             }

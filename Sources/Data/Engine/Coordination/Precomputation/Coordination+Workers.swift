@@ -50,7 +50,7 @@ extension Coordination {
         if let write = done.write {
             serve(held: [write] + done.laterMessages.take(), &store, &context)
         }
-        for step in done.steps { admit(step, &store, &context) }
+        for step in done.steps { receive(step, &store, &context) }
         wakeRetries(&context)
         precomputations.startWorker(&context)
     }

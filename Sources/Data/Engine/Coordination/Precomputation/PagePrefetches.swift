@@ -30,12 +30,12 @@ struct PagePrefetches: Sendable {
     ) {
         let (operation, object) = (command.request.operation, store.copy(of: handle))
         guard object.isPaged, operation.engineOperation == nil, !operation.searchesCollection,
-            command.request.locking != .granted, begin(command.sequence)
+            begin(command.sequence)
         else { return }
         let (result, settings, nowMs) = (
             BulkResult.prefetched(command: command.sequence), context.settings, context.now.wallMs
         )
-        let partSize = command.request.mayStream ? settings.replyPartSize : .max
+        let partSize = command.request.kind == .streamedRead ? settings.replyPartSize : .max
         let work = BulkWork.readPages(
             {
                 let input = EvaluationInput(

@@ -31,7 +31,7 @@ struct Precomputations: Sendable {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         let (request, nowMs) = (command.request, context.now.wallMs)
-        guard request.locking != .exempt else { return false }
+        guard request.kind != .step else { return false }
         if isPrecomputing(request.key) { return true }
         let sizeMax = context.settings.loopSizeMax
         let isLong = store.withObject(handle) {

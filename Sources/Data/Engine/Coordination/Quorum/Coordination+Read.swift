@@ -37,7 +37,7 @@ extension Coordination {
         let (isUnknown, fingerprint) = store.withObject(handle) { ($0.isUnknown, $0.fingerprint) }
         var (quorum, order) = planRead(for: head, bounded, isUnknown: isUnknown, replicas, &context)
         var locks = RoundLocks()
-        if logged == nil, queues[head].command.request.needsLock(replicas) {
+        if logged == nil, queues[head].command.needsLock(replicas) {
             locks = planLocks(for: queues[head].command, replicas, &quorum, &context)
         }
         var (asked, next) = (PlaceSet(), quorum.advance())
@@ -63,7 +63,7 @@ extension Coordination {
         }
         queues.park(lane, .key)
         var deadlineNs =
-            logged != nil || queues[head].command.request.locking == .claims
+            logged != nil || queues[head].command.request.kind == .begin
             ? queues.assignRead(onlyTo: head)
             : queues.assignRead(on: queue, consistency, isLocking: locks.isLocking, replicas)
         // It is also the lease of the locks.
@@ -72,7 +72,7 @@ extension Coordination {
                 deadlineNs, context.deadlineNs(timeoutMs: context.settings.requestTimeoutMs))
         }
         invariant(queues.isServed(head), "a read does not serve the command that started it")
-        var sinceNs = queues[head].command.request.stableSinceNs
+        var sinceNs = queues[head].command.request.stableSinceNs ?? 0
         if sinceNs != 0, context.routing.featureLevel < .intents { sinceNs = 0 }
         let id = reads.rounds.insert(
             ReadRound(
@@ -238,8 +238,9 @@ extension Coordination {
             let isRead = queues[id].command.request.operation.kind == .read
             if injected(.readsOvertakeWrites), !isRead { continue }
             guard isRead, !postponeIfHeavy(id, result.handle, &store, &context) else { return }
-            let sinceNs = queues[id].command.request.stableSinceNs
-            if sinceNs != 0, context.routing.featureLevel >= .intents {
+            if let sinceNs = queues[id].command.request.stableSinceNs,
+                context.routing.featureLevel >= .intents
+            {
                 // The replicas were asked about no time, or a later one: it needs its own round.
                 guard result.sinceNs != 0, result.sinceNs <= sinceNs else { return }
                 guard result.isUnanimous else {
@@ -248,7 +249,7 @@ extension Coordination {
                 }
             }
             var shown = result.shown
-            if queues[id].command.request.locking == .kept {
+            if queues[id].command.request.kind == .watch {
                 // A watched key's version must include what the lock's last holder has written.
                 shown = nil
                 keepLocks(of: result, on: queues[result.queue].key)
@@ -270,20 +271,22 @@ extension Coordination {
         while let id = queues.servedHead(of: lane) {
             if postponeIfHeavy(id, handle, &store, &context) { return }
             let command = queues[id].command
-            var request = command.request
-            if request.locking == .claims {
+            let request = command.request
+            if request.kind == .begin {
                 participant.beginBranch(
                     for: dequeue(id), handle, result.heldLocks, isComplete: result.isComplete,
                     &replies, &store, &context)
                 continue
             }
-            if request.locking == .kept, request.needsLock(result.replicas) { break }
-            if !result.isLocking, meetsLock(request, result.replicas, &context) { break }
-            if request.stableSinceNs != 0 { break }
-            let needsRead = request.needsRead(result.replicas)
+            if request.kind == .watch, command.needsLock(result.replicas) { break }
+            if !result.isLocking, meetsLock(command, result.replicas, &context) { break }
+            if request.stableSinceNs != nil { break }
+            let needsRead = command.needsRead(result.replicas)
             // Copies that differ need a write or a repair, even if the command changes nothing.
-            if result.isComplete, !hasWritten || lastWrite != 0 { request.locking = .granted }
-            var evaluation = Evaluator.evaluate(request, handle: handle, &store, &context)
+            var scope = EvaluationScope(
+                hasSeenAll: result.isComplete && (!hasWritten || lastWrite != 0))
+            var evaluation = Evaluator.evaluate(
+                request, handle: handle, in: scope, &store, &context)
             let error = Self.fallbackError(
                 request, evaluation, handle, hasPrimary: result.hasPrimary, &store)
             if let error {
@@ -299,15 +302,16 @@ extension Coordination {
                 }
                 if hasWritten { break }
                 if let shown = result.shown {
+                    scope.shown = shown
                     evaluation = Evaluator.evaluate(
-                        request, handle: handle, as: shown, &store, &context)
+                        request, handle: handle, in: scope, &store, &context)
                     guard case .reply = evaluation else { break }
                 }
             } else {
                 hasWritten = true
             }
             var dequeued = dequeue(id)
-            if result.isComplete { dequeued.request.locking = .granted }
+            if result.isComplete { dequeued.lock.need = .granted }
             perform(evaluation, for: dequeued, handle, result.replicas, &store, &context)
             if hasWritten { lastWrite = lastWrites.write(of: handle, &store) }
         }

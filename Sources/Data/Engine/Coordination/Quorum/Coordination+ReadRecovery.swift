@@ -308,7 +308,7 @@ extension Coordination {
             var next = this.queues[lane].commands.first
             while let shortfall, let id = next, this.queues.isServed(id) {
                 next = this.queues.next(after: id)
-                guard this.queues[id].command.request.needsRead(result.replicas) else { continue }
+                guard this.queues[id].command.needsRead(result.replicas) else { continue }
                 this.rejectRead(this.dequeue(id), shortfall, result.replicas, &context)
             }
             this.queues.unassignRead(from: lane)

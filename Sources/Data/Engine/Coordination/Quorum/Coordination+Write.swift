@@ -78,7 +78,7 @@ extension Coordination {
         }
         var wantsReports =
             isOverwrite && replicas.isHeldHere
-            && !command.request.hasSeenAll(replicas, unreached)
+            && !command.hasSeenAll(replicas, unreached)
         if injected(.ignoresUncovered) { wantsReports = false }
         var succession = replicas.succession { command.request.writeRequirement(among: $0) }
         if injected(.countsOverUnion) { succession = nil }

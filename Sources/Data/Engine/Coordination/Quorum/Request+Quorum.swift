@@ -3,42 +3,49 @@ internal import MartletEssentials
 internal import MartletInjection
 internal import MartletReplication
 
-/// What a request needs of its replicas.
-extension Request {
-    /// Whether the command depends on more than its coordinator's copy. A fallback always looks for
-    /// what its hints may lack.
+/// What a command needs of its replicas before it is evaluated.
+extension PendingCommand {
+    /// Whether it depends on more than its coordinator's copy. A fallback always looks for what its
+    /// hints may lack.
     @inline(__always)
     func needsRead(_ replicas: ReplicaSet) -> Bool {
-        if operation.skipsReadByInjectedBug { return false }
-        if needsLock(replicas) { return true }
+        if request.operation.skipsReadByInjectedBug { return false }
+        return needsLock(replicas) || request.readsOtherCopies(replicas)
+    }
+
+    /// Whether only a locking round can serve it.
+    @inline(__always)
+    func needsLock(_ replicas: ReplicaSet) -> Bool {
+        switch (lock.need, request.kind) {
+        case (.granted, _), (.waived, _): false
+        case (.behindTransaction, _), (_, .begin): replicas.isHeldHere
+        case (.behindLock, _), (_, .stateDependent), (_, .watch): replicas.canLock
+        case (_, .plain), (_, .streamedRead), (_, .optimisticRead), (_, .block), (_, .step): false
+        }
+    }
+
+    /// Whether it has read every write that was acknowledged before it began. Anything that its own
+    /// write does not supersede is then a later write.
+    @inline(__always)
+    func hasSeenAll(_ replicas: ReplicaSet, _ unreached: PlaceSet) -> Bool {
+        if lock.need == .granted { return true }
+        guard replicas.isHeldHere, needsRead(replicas) else { return false }
+        let bounded = request.consistency.bounded(by: replicas.primaries)
+        // With fewer primaries than r, fallbacks may have responded for some.
+        let primaries = replicas.primaries - unreached.count(below: replicas.primaries)
+        return bounded.r >= bounded.w && bounded.r <= primaries
+    }
+}
+
+/// A request's quorums among its replicas.
+extension Request {
+    @inline(__always)
+    fileprivate func readsOtherCopies(_ replicas: ReplicaSet) -> Bool {
         guard operation.readsReplicas else { return false }
         guard replicas.isHeldHere else { return true }
         let consistency = self.consistency.among(replicas.primaries)
         return replicas.primaries > 1 && max(consistency.r, consistency.pr) > 1
     }
-
-    /// Whether only a locking round can serve the command.
-    @inline(__always)
-    func needsLock(_ replicas: ReplicaSet) -> Bool {
-        switch locking {
-        case .wanted, .kept: replicas.canLock
-        case .claims, .queued: replicas.isHeldHere
-        case .none, .granted, .waived, .exempt: false
-        }
-    }
-
-    /// Whether the command has read every write that was acknowledged before it began. Anything
-    /// that its own write does not supersede is then a later write.
-    @inline(__always)
-    func hasSeenAll(_ replicas: ReplicaSet, _ unreached: PlaceSet) -> Bool {
-        if locking == .granted { return true }
-        guard replicas.isHeldHere, needsRead(replicas) else { return false }
-        let bounded = self.consistency.bounded(by: replicas.primaries)
-        // With fewer primaries than r, fallbacks may have responded for some.
-        let primaries = replicas.primaries - unreached.count(below: replicas.primaries)
-        return bounded.r >= bounded.w && bounded.r <= primaries
-    }
-
     /// The acknowledgements that its write needs from a set of so many primaries.
     func writeRequirement(among primaries: Int) -> WriteQuorum.Requirement {
         let bounded = consistency.bounded(by: primaries)

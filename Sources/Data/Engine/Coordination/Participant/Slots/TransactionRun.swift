@@ -14,7 +14,7 @@ struct TransactionRun: Sendable {
         let number: UInt32
         let request: KeyRequest
         let quorums: Quorums
-        var locking = Request.Locking.none
+        var kind = Request.Kind.plain
     }
 
     enum Step: Sendable {
@@ -43,7 +43,7 @@ struct TransactionRun: Sendable {
         var plan: MultiKeyPlan?
         /// The version that each of those reads must find, if its key is watched.
         var versions: [Int64?] = []
-        var locking = Request.Locking.none
+        var kind = Request.Kind.plain
         var command = 0
         var quorums = Quorums()
     }
@@ -153,14 +153,14 @@ struct TransactionRun: Sendable {
     /// commands may start.
     private mutating func prepare() -> Step? {
         if !keysToCheck.isEmpty { return .findBusy(exchange(&keysToCheck, with: [])) }
-        guard !keysToRead.isEmpty else { return watchLocks.next().map { read($0, .kept) } }
+        guard !keysToRead.isEmpty else { return watchLocks.next().map { read($0, .watch) } }
         // An earlier command may need more than one locking round.
         if isOrdered { keysToCheck = keysToRead.map(\.key) }
-        return read(exchange(&keysToRead, with: []), isOrdered ? .wanted : .none)
+        return read(exchange(&keysToRead, with: []), isOrdered ? .stateDependent : .plain)
     }
 
-    private mutating func read(_ keys: [WatchLocks.Key], _ locking: Request.Locking) -> Step {
-        let stage = Stage(replies: [], plan: nil, versions: keys.map(\.version), locking: locking)
+    private mutating func read(_ keys: [WatchLocks.Key], _ kind: Request.Kind) -> Step {
+        let stage = Stage(replies: [], plan: nil, versions: keys.map(\.version), kind: kind)
         return begin(stage, keys.map { KeyRequest(key: $0.key, operation: .version) }, Quorums())
     }
 
@@ -223,7 +223,7 @@ struct TransactionRun: Sendable {
         inFlightCount += 1
         return Part(
             number: UInt32(targets.count - 1), request: request, quorums: quorums,
-            locking: stage?.locking ?? .none)
+            kind: stage?.kind ?? .plain)
     }
 
     private mutating func keep(_ reply: Reply, _ index: Int) {

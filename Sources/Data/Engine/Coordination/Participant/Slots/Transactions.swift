@@ -116,7 +116,7 @@ struct Transactions: Sendable {
             origin: .transaction(slot: slot, number: part.number),
             key: ObjectKey(part.request.key, in: part.request.database ?? database),
             operation: part.request.operation, consistency: consistency)
-        request.locking = part.locking
+        request.kind = part.kind
         request.beginByNs = whole.request.beginByNs
         return request
     }
