@@ -52,11 +52,15 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let following = fourth
     /// Requests for values that a replica has expired too early.
     public static let droppedValues = fourth
+    /// Release 0.4.0.
+    public static let fifth = FeatureLevel(rawValue: 5)
+    /// `ordered` mode by majorities: proposals, their locks and receipts.
+    public static let proposals = fifth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
     /// The highest level that this build supports.
-    public static let highest = fourth
+    public static let highest = fifth
     public static let supported = lowest...highest
 
     public let rawValue: UInt8

@@ -95,12 +95,13 @@ extension Setting {
             cluster's value; `martletctl partitions` doubles it.
             """),
         Setting(
-            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...4)), default: "auto",
+            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...5)), default: "auto",
             agreement: .founded,
             "the feature level of a new cluster",
             """
             The feature level determines which formats a cluster uses. auto is the highest level
-            that this release supports. Use 3 if nodes of release 0.2.0 are to join, 1 for 0.1.0.
+            that this release supports. Use 4 if nodes of release 0.3.0 are to join, 3 for 0.2.0,
+            and 1 for 0.1.0.
             A cluster that is restored from a backup starts at no lower level than the backup's.
             For an existing cluster, see `martletctl upgrade`.
             """),

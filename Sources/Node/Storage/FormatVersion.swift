@@ -13,7 +13,7 @@ public enum FormatVersion {
     /// The version of a new directory.
     static let first: UInt32 = 1
     /// The highest version that this build opens.
-    public static let current: UInt32 = 4
+    public static let current: UInt32 = 5
     static let key = NodeFactKey.formatVersion
 
     /// Writes the version into a new database; refuses a database of a newer build.

@@ -110,7 +110,7 @@ import Testing
     @Test func `the previous release is sent nothing about levels`() {
         let connected = ControlPlane.Event.connected(to: Self.leader, levels: .initial ... .initial)
         let id = ProposalID(rawValue: 1)
-        let reason = "node 1 supports feature levels up to 1, not 4: upgrade it first"
+        let reason = "node 1 supports feature levels up to 1, not 5: upgrade it first"
         #expect(
             effects(of: connected, .proposed(id, .finalize(.highest)), on: log)
                 == [.refused(id, reason: reason)])

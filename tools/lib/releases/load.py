@@ -1,5 +1,6 @@
 """Clients that know what every key must hold, and stop using a node before it is restarted."""
 
+import collections
 import random
 import threading
 import time
@@ -12,6 +13,7 @@ from harness.resp import Connection
 
 KEYS_PER_CLIENT = 100
 ACCOUNTS = [f"bank:{number}" for number in range(8)]
+QUEUE = "jobs"
 TRANSFER = """
     local from, to = redis.call('get', KEYS[1]) or 0, redis.call('get', KEYS[2]) or 0
     redis.call('mset', KEYS[1], from - 7, KEYS[2], to + 7)"""
@@ -71,22 +73,55 @@ class Teller(Client):
     """Moves money between accounts that all tellers share, and checks their total."""
 
     def _request(self, connection: Connection) -> None:
-        connection.call("EVAL", TRANSFER, "2", *self._random.sample(ACCOUNTS, 2))
+        source, target = self._random.sample(ACCOUNTS, 2)
+        if self.requests % 2:
+            connection.call("EVAL", TRANSFER, "2", source, target)
+        else:
+            connection.call("MULTI")
+            connection.call("DECRBY", source, 7)
+            connection.call("INCRBY", target, 7)
+            connection.call("EXEC")
         balances = connection.call("MGET", *ACCOUNTS)
         if not isinstance(balances, list):
             raise Failure(f"MGET replied {balances!r}")
         expect("the total", sum(int(each) for each in balances if isinstance(each, bytes)), 0)
 
 
+class Worker(Client):
+    """Pushes jobs to a queue that all workers share, and pops jobs from it."""
+
+    def __init__(self, node: Node, number: int, interval: float) -> None:
+        super().__init__(node, number, interval)
+        self.pushed: list[bytes] = []
+        self.popped: list[bytes] = []
+
+    def _request(self, connection: Connection) -> None:
+        action = self._random.random()
+        if action < 0.5:
+            job = b"%d:%d" % (self._number, self.requests)
+            connection.call("LPUSH", QUEUE, job)
+            self.pushed.append(job)
+        elif action < 0.75:
+            if job := connection.call("RPOP", QUEUE):
+                self.popped.append(job)
+        elif reply := connection.call("BRPOP", QUEUE, "0.1"):
+            self.popped.append(reply[1])
+
+
 class Load:
     def __init__(
-        self, cluster: list[Node], clients_per_node: int, rate: int, has_bank: bool = False
+        self, cluster: list[Node], clients_per_node: int, rate: int, shares_keys: bool = False
     ) -> None:
-        """`rate` is the most requests per second of all clients together, without tellers."""
+        """`rate` is the most requests per second of the clients that have keys of their own.
+
+        `shares_keys` adds a teller and a worker at each node, which need feature level 3.
+        """
         nodes = cluster * clients_per_node
-        self.clients = [Client(node, i, len(nodes) / rate) for i, node in enumerate(nodes)]
-        if has_bank:
-            self.clients += [Teller(node, i, len(nodes) / rate) for i, node in enumerate(cluster)]
+        interval = len(nodes) / rate
+        self.clients = [Client(node, i, interval) for i, node in enumerate(nodes)]
+        if shares_keys:
+            for kind in (Teller, Worker):
+                self.clients += [kind(node, i, interval) for i, node in enumerate(cluster)]
         for client in self.clients:
             client.start()
 
@@ -128,3 +163,16 @@ class Load:
             for key, value in values.items():
                 expect(f"GET {key} at {node.name}", connection.call("GET", key), value)
         return len(values)
+
+    def verify_queue(self, node: Node) -> int:
+        """Checks while no client runs that each job is either popped or queued, and only once.
+
+        Returns the number of jobs.
+        """
+        workers = [client for client in self.clients if isinstance(client, Worker)]
+        pushed = collections.Counter(job for worker in workers for job in worker.pushed)
+        found = collections.Counter(job for worker in workers for job in worker.popped)
+        found.update(node.call("LRANGE", QUEUE, 0, -1))
+        expect(f"lost jobs at {node.name}", list(pushed - found)[:20], [])
+        expect(f"repeated jobs at {node.name}", list(found - pushed)[:20], [])
+        return len(pushed)

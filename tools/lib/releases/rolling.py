@@ -23,7 +23,7 @@ class Roll:
         self.cluster = nodes.cluster(3)
         self.has_features = self.cluster[0].feature_level() >= features.LEVEL
         self.payloads = features.fill(self.cluster) if self.has_features else {}
-        self.load = Load(self.cluster, clients_per_node=4, rate=rate, has_bank=self.has_features)
+        self.load = Load(self.cluster, clients_per_node=4, rate=rate, shares_keys=self.has_features)
 
     def run(self) -> None:
         first, second, third = self.cluster
@@ -58,6 +58,9 @@ class Roll:
         self.load.stop()
         keys = max(self.load.verify(node) for node in self.cluster)
         print(f"{self.load.requests} requests, none failed; all {keys} keys are as last written")
+        if self.has_features:
+            jobs = max(self.load.verify_queue(node) for node in self.cluster)
+            print(f"none of {jobs} jobs was lost or delivered twice, and every total was right")
 
     def _done(self, step: str) -> None:
         time.sleep(self.pause)
@@ -132,6 +135,7 @@ class Roll:
                 self.load.verify(node)
                 if self.has_features:
                     features.verify_keys(node)
+                    self.load.verify_queue(node)
                 node.stop()
         self._done("the previous release reads the new one's backup and dump")
 
