@@ -6,7 +6,7 @@ import hashlib
 import random
 import re
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from pathlib import Path
 
 from backups import bank
@@ -19,7 +19,6 @@ from harness.waiting import wait_for
 CACHE_KEYS = 20_000
 # A quarter of what all keys would take.
 CACHE_SIZE = "5mb"
-POP_IN_DOUBT = rb"Error fetching job: .*outcome=unknown"
 JOB = str(Path(__file__).with_name("job.rb"))
 
 
@@ -85,23 +84,14 @@ class Sidekiq:
             return stack.enter_context(Process(line, folder / log, variables))
 
         self.folder = folder
-        self.pops_in_doubt = 0
         start("worker.log", "sidekiq", "--require", JOB, "--concurrency", "5")
         self.producer = start("producer.log", "ruby", "-W0", "-r", JOB, "-e", "enqueue_forever")
 
     def jobs(self, log: str) -> list[str]:
         return re.findall(r"(?m)^job (\d+)$", (self.folder / log).read_text(errors="replace"))
 
-    @contextlib.contextmanager
-    def crash(self) -> Iterator[None]:
-        """A pop whose coordinator is killed may have taken a job that then reaches nobody."""
-        log = self.folder / "worker.log"
-        start = log.stat().st_size
-        yield
-        self.pops_in_doubt += len(re.findall(POP_IN_DOUBT, log.read_bytes()[start:]))
-
     def finish(self) -> str:
-        """Raises if more acknowledged jobs never run than crashes have left pops in doubt."""
+        """Raises if an acknowledged job never runs."""
         expect("the producer's exit status", self.producer.poll(), None)
         self.producer.kill()
         enqueued = set(self.jobs("producer.log"))
@@ -109,9 +99,8 @@ class Sidekiq:
             wait_for("the last jobs", lambda: enqueued <= set(self.jobs("worker.log")))
         runs = self.jobs("worker.log")
         lost = sorted(enqueued - set(runs))
-        summary = (
-            f"of {len(enqueued):,} jobs, {len(runs) - len(set(runs))} ran twice and {len(lost)}"
-            f" never; crashes left {self.pops_in_doubt} pops with an unknown outcome")
-        if len(lost) > self.pops_in_doubt:
+        repeated = len(runs) - len(set(runs))
+        summary = f"of {len(enqueued):,} jobs, {repeated} ran twice and {len(lost)} never"
+        if lost:
             raise Failure(f"{summary}; lost: {lost[:100]}")
         return summary

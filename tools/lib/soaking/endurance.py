@@ -25,8 +25,7 @@ from harness.waiting import wait_for
 
 from soaking.applications import Clients, Sidekiq
 
-TIMEOUT_SECONDS = 2
-SETTINGS = SMALL | {"request-timeout-ms": 1000 * TIMEOUT_SECONDS}
+SETTINGS = SMALL | {"request-timeout-ms": 2000}
 EVENT_SECONDS = 30
 GROWTH_MAX = 1.2
 RESOURCES = ["memory in MiB", "disk in MiB", "descriptors"]
@@ -66,12 +65,6 @@ class Soak:
         node.start()
         wait_until_healthy(self.nodes)
 
-    def crash(self, sidekiq: Sidekiq) -> None:
-        with sidekiq.crash():
-            self.restart(is_crash=True)
-            # The error comes when the request has timed out.
-            time.sleep(TIMEOUT_SECONDS)
-
     def join(self) -> None:
         self.say("adding a node")
         first = self.nodes[0]
@@ -83,9 +76,9 @@ class Soak:
         self.say("making a backup")
         self.nodes[0].martletctl("backup", self.group.folder / "backups")
 
-    def disturb(self, seconds: float, clients: list[Future[None]], sidekiq: Sidekiq) -> None:
+    def disturb(self, seconds: float, clients: list[Future[None]]) -> None:
         cycle: list[Callable[[], None]] = [
-            partial(self.restart, False), self.back_up, partial(self.crash, sidekiq)]
+            partial(self.restart, False), self.back_up, partial(self.restart, True)]
         events = itertools.chain(cycle, [self.join], itertools.cycle(cycle))
         pause = due = min(EVENT_SECONDS, seconds / 15)
         while (elapsed := time.monotonic() - self.began) < seconds:
@@ -119,7 +112,7 @@ class Soak:
             running = [pool.submit(clients.repeat, clients.use_cache, 0.01) for _ in range(2)] + [
                 pool.submit(clients.repeat, partial(clients.transfer, prefix, teller), 0.1)
                 for prefix in bank.PREFIXES for teller in ("a", "b")]
-            self.disturb(seconds, running, sidekiq)
+            self.disturb(seconds, running)
             clients.stop.set()
             for client in running:
                 client.result()
