@@ -59,17 +59,18 @@ class Cluster:
 @contextlib.contextmanager
 def running(
     folder: Path, binaries: Path, sizes: Mapping[str, int], settings: Settings,
-    spared: str | None = None,
+    spared: str | None = None, base: Settings = SMALL,
 ) -> Iterator[Cluster]:  # fmt: skip
     """A cluster with so many nodes in each region. The first region founds it.
 
-    The connections of the `spared` region do not use the WAN, and so survive a cut.
+    The connections of the `spared` region do not use the WAN, and so survive a cut. `settings`
+    override `base`.
     """
     library = folder / "redirect.so"
     source = Path(__file__).with_name("redirect.c")
     compiler = shutil.which("cc") or "clang"
     subprocess.run([compiler, "-shared", "-fPIC", "-O1", "-o", library, source], check=True)
-    with Nodes(folder, binaries, {**SMALL, **settings}) as nodes:
+    with Nodes(folder, binaries, {**base, **settings}) as nodes:
         regions = {
             name: [nodes.add(f"{name}-{index + 1}") for index in range(size)]
             for name, size in sizes.items()}

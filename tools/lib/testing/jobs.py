@@ -96,6 +96,7 @@ def tool_jobs(programs: Path) -> list[Job]:
     return [
         *jobs,
         Job("runner", [sys.executable, "-B", "-m", "testing.test_runner"]),
+        Job("histories", [sys.executable, "-B", "-m", "soaking.test_histories"]),
         Job("compat", ["tools/compat", "check", *binaries]),
         Job("package", ["tools/check-package", *binaries]),
         Job("dashboard", ["tools/dashboard", "test", *binaries]),
