@@ -126,11 +126,12 @@ def totals(setup: Setup) -> bool:
     """Five nodes; MGET of ten accounts through a node that pauses for 5 s."""
     with setup.cluster(5) as nodes:
         with Trial(nodes) as trial:
-            trial.start(nodes, TRANSFER, pause=0.005)
+            *others, paused = nodes
+            trial.start(others, TRANSFER, pause=0.05)
             # Without a pause, so that each stall interrupts some.
-            trial.start(nodes * 2, AUDIT, pause=0)
-            for node in setup.in_turn(nodes, 5):
-                trial.stall(node, 5)
+            trial.start([paused] * 4, AUDIT, pause=0)
+            for _ in range(setup.times(5)):
+                trial.stall(paused, 5)
         return trial.judge()
 
 
