@@ -48,4 +48,11 @@ public enum InjectedBug: CaseIterable, Sendable {
     case countsLearners, commitsEarlierTerms, truncatesTooMuch, confirmsTooMuch, adoptsVotersLate
     case changesVotersEarly, changesVotersAtOnce, trustsRestoredLog, trustsFewAnswers
     case answersAnswers, staleLeaderCommits, restsBeforeComparing
+    case acceptsUnseenCopy, acceptsBesideLocks, acceptsBesideOwnProposal
+    case choosesByOneAcceptance, proposesWithoutOwnLock, proposesWithoutLocks
+    case repeatsDoubtfulProposals, reusesDoubtfulDots, unverifiedReplicaAccepts
+    case fallsBackWhenSlow, keepsNoReceipts, ignoresFences
+    case trustsOneFence, trustsContestedReceipts, commitsWithoutLocks
+    case storesIntentsWithoutLocks, skipsLockConfirmation, readsPassMajorityLocks
+    case bypassesSlowDecisions
 }

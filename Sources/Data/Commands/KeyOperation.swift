@@ -31,6 +31,8 @@ struct KeyOperation: Sendable {
         static let isRecent = Traits(rawValue: 1 << 8)
         /// Unpacks a collection from a `DUMP` payload.
         static let unpacksCollection = Traits(rawValue: 1 << 9)
+        /// Its outcome may be redundant.
+        static let mayBeRedundant = Traits(rawValue: 1 << 10)
     }
 
     let kind: Operation.Kind

@@ -150,6 +150,9 @@ public enum Operation: Sendable, Equatable {
     /// Whether it may store data below the disk floor, since queues cannot be drained without it.
     public var mayUseReserve: Bool { traits.contains(.undoesRemoval) }
 
+    /// See `Outcome.isRedundant`.
+    public var mayBeRedundant: Bool { traits.contains(.mayBeRedundant) }
+
     var isRecent: Bool { traits.contains(.isRecent) }
 
     /// Nil for any other operation.

@@ -8,6 +8,8 @@ public struct PlaceSet: Sendable, Equatable {
 
     @inlinable public init() {}
 
+    @inlinable public init(_ place: Int) { bits = 1 << UInt32(place) }
+
     /// The places 0..<count.
     @inlinable public init(first count: Int) {
         bits = count >= Self.placesMax ? .max : 1 << UInt32(count) - 1
@@ -15,6 +17,18 @@ public struct PlaceSet: Sendable, Equatable {
 
     @inlinable public var count: Int { bits.nonzeroBitCount }
     @inlinable public var isEmpty: Bool { bits == 0 }
+
+    /// The lowest place.
+    @inlinable public var first: Int? { bits == 0 ? nil : bits.trailingZeroBitCount }
+
+    /// Calls `body` for each place, in ascending order.
+    @inlinable public func each(_ body: (Int) -> Void) {
+        var rest = bits
+        while rest != 0 {
+            body(rest.trailingZeroBitCount)
+            rest &= rest - 1
+        }
+    }
 
     /// How many of the places are below `bound`.
     @inlinable public func count(below bound: Int) -> Int {

@@ -56,6 +56,24 @@ public struct Arbiters: Sendable, Equatable {
 public enum LockMode: Sendable, Equatable {
     case plain(isExclusive: Bool, Arbiters)
     indirect case transaction(isExclusive: Bool, Arbiters, TransactionClaim)
+    /// An exclusive lock of a majority round, from feature level 5 on. The time is no later than
+    /// the round's start, by the receiver's monotonic clock.
+    case majority(sinceNs: UInt64)
+    indirect case majorityOfTransaction(sinceNs: UInt64, TransactionClaim)
+
+    public init(majoritySinceNs sinceNs: UInt64, claim: TransactionClaim?) {
+        self =
+            claim.map { .majorityOfTransaction(sinceNs: sinceNs, $0) }
+            ?? .majority(sinceNs: sinceNs)
+    }
+
+    /// Nil for the lock of a round that has an arbiter.
+    public var majoritySinceNs: UInt64? {
+        switch self {
+        case .plain, .transaction: nil
+        case .majority(let sinceNs), .majorityOfTransaction(let sinceNs, _): sinceNs
+        }
+    }
 
     public init(isExclusive: Bool, _ arbiters: Arbiters, claim: TransactionClaim?) {
         self =
@@ -66,22 +84,33 @@ public enum LockMode: Sendable, Equatable {
     public var isExclusive: Bool {
         switch self {
         case .plain(let isExclusive, _), .transaction(let isExclusive, _, _): isExclusive
+        case .majority, .majorityOfTransaction: true
         }
     }
 
     public var arbiters: Arbiters {
         switch self {
         case .plain(_, let arbiters), .transaction(_, let arbiters, _): arbiters
+        case .majority, .majorityOfTransaction: Arbiters()
         }
     }
 
     public var claim: TransactionClaim? {
-        if case .transaction(_, _, let claim) = self { claim } else { nil }
+        switch self {
+        case .plain, .majority: nil
+        case .transaction(_, _, let claim), .majorityOfTransaction(_, let claim): claim
+        }
     }
 
     /// On the wire: a byte with 1 if it is exclusive, 4 if a claim follows, and 8 and 16 for the
-    /// arbiters (u16) before that.
+    /// arbiters (u16) before that. A majority round's has 32 and its time (u64) instead of those.
     func encode(into bytes: inout [UInt8]) {
+        if let sinceNs = majoritySinceNs {
+            bytes.append(claim == nil ? 33 : 37)
+            bytes.appendLittleEndian(sinceNs)
+            claim?.encode(into: &bytes)
+            return
+        }
         let (first, second) = (arbiters.first, arbiters.second)
         let flags: UInt8 = (isExclusive ? 1 : 0) | (claim == nil ? 0 : 4)
         bytes.append(flags | (first == nil ? 0 : 8) | (second == nil ? 0 : 16))
@@ -92,6 +121,12 @@ public enum LockMode: Sendable, Equatable {
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         let flags = try reader.readByte()
+        if flags & ~4 == 33 {
+            self.init(
+                majoritySinceNs: try reader.readLittleEndian(),
+                claim: flags & 4 == 0 ? nil : try TransactionClaim(from: &reader))
+            return
+        }
         guard flags & ~29 == 0 else { throw .invalid("mode of a lock") }
         let first = flags & 8 == 0 ? nil : NodeNumber(rawValue: try reader.readLittleEndian())
         let second = flags & 16 == 0 ? nil : NodeNumber(rawValue: try reader.readLittleEndian())

@@ -23,6 +23,10 @@ private enum Kind {
     static let bound: UInt8 = 15
     static let epochWanted: UInt8 = 16
     static let checkSince: UInt8 = 17
+    static let propose: UInt8 = 18
+    static let inquiry: UInt8 = 19
+    static let probe: UInt8 = 20
+    static let forwardWithReceipt: UInt8 = 21
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
     static let differs: UInt8 = 35
@@ -33,6 +37,7 @@ private enum Kind {
     static let handedOver: UInt8 = 40
     static let hintsKept: UInt8 = 41
     static let treeTold: UInt8 = 42
+    static let found: UInt8 = 43
     static let epochTold: UInt8 = 48
     static let control: UInt8 = 64
 }
@@ -75,6 +80,12 @@ extension PeerMessage {
             transaction.encode(into: &bytes)
             bytes.appendSized(record)
             bytes.append(wantsDurability ? 1 : 0)
+        case .propose(let id, let key, let write):
+            bytes.append(Kind.propose)
+            bytes.appendVarint(id)
+            key.encode(into: &bytes)
+            write.encode(into: &bytes)
+        case .inquiry, .probe, .found: encodeRecovery(into: &bytes)
         case .cellsWanted(let id, let key, let query):
             bytes.append(Kind.cellsWanted)
             bytes.appendVarint(id)
@@ -90,9 +101,11 @@ extension PeerMessage {
             bytes.append(Kind.wait)
             message.encode(into: &bytes)
         case .forward(let id, let consistency, let arguments):
-            bytes.append(Kind.forward)
+            let windowMs = consistency.receiptWindowMs
+            bytes.append(windowMs == 0 ? Kind.forward : Kind.forwardWithReceipt)
             bytes.appendVarint(id)
             consistency.encode(into: &bytes)
+            if windowMs != 0 { bytes.appendLittleEndian(windowMs) }
             Self.encode(arguments, into: &bytes)
         case .execute(let id, let arguments):
             bytes.append(Kind.execute)
@@ -157,6 +170,24 @@ extension PeerMessage {
         bytes.append(contentsOf: key.bytes)
     }
 
+    /// The messages about a silent peer.
+    private func encodeRecovery(into bytes: inout [UInt8]) {
+        if case .inquiry(let id, let key, let inquiry) = self {
+            bytes.append(Kind.inquiry)
+            bytes.appendVarint(id)
+            key.encode(into: &bytes)
+            inquiry.encode(into: &bytes)
+        } else if case .probe(let id, let key) = self {
+            bytes.append(Kind.probe)
+            bytes.appendVarint(id)
+            key.encode(into: &bytes)
+        } else if case .found(let id, let finding) = self {
+            bytes.append(Kind.found)
+            bytes.appendVarint(id)
+            finding.encode(into: &bytes)
+        }
+    }
+
     /// What is said about trees.
     private func encodeTree(into bytes: inout [UInt8]) {
         if case .tree(let id, let question) = self {
@@ -201,7 +232,7 @@ extension PeerMessage {
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
         case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
-            .wait, .bound, .log, .intent, .cellsWanted, .wrote,
+            .wait, .bound, .log, .intent, .propose, .inquiry, .probe, .found, .cellsWanted, .wrote,
             .wroteBeside, .epochTold,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -269,14 +300,25 @@ extension PeerMessage {
             self = .intent(
                 id: id, key: try PeerKey(from: &reader), try TransactionID(from: &reader),
                 record: try reader.readSized(), wantsDurability: try reader.readFlag())
+        case Kind.propose:
+            self = .propose(
+                id: id, key: try PeerKey(from: &reader), try ProposedWrite(from: &reader))
+        case Kind.inquiry:
+            self = .inquiry(id: id, key: try PeerKey(from: &reader), try Inquiry(from: &reader))
+        case Kind.probe: self = .probe(id: id, key: try PeerKey(from: &reader))
+        case Kind.found: self = .found(id: id, try Finding(from: &reader))
         case Kind.cellsWanted:
             let key = try PeerKey(from: &reader)
             self = .cellsWanted(id: id, key: key, query: try reader.readSized())
         case Kind.log: self = .log(try LogMessage(kind: id, from: &reader))
         case Kind.bound: self = .bound(try BoundMessage(bound: id, from: &reader))
         case Kind.wait: self = .wait(try WaitMessage(waiter: id, from: &reader))
-        case Kind.forward:
-            let consistency = try PeerConsistency(from: &reader)
+        case Kind.forward, Kind.forwardWithReceipt:
+            var consistency = try PeerConsistency(from: &reader)
+            if kind == Kind.forwardWithReceipt {
+                consistency.receiptWindowMs = try reader.readLittleEndian()
+                guard consistency.receiptWindowMs != 0 else { throw .invalid("receipt window") }
+            }
             let arguments = try reader.readArguments()
             self = .forward(id: id, consistency: consistency, arguments: arguments)
         case Kind.execute: self = .execute(id: id, arguments: try reader.readArguments())

@@ -43,6 +43,13 @@ public enum PeerMessage: Sendable, Equatable {
     /// record, drop it. From feature level 4 on.
     indirect case intent(
         id: UInt64, key: PeerKey, TransactionID, record: [UInt8], wantsDurability: Bool)
+    /// Accept this write and answer `wrote`, or refuse it and store nothing. Acceptance releases
+    /// its lock. From feature level 5 on, as are the next two.
+    indirect case propose(id: UInt64, key: PeerKey, ProposedWrite)
+    /// Answer `found`.
+    indirect case inquiry(id: UInt64, key: PeerKey, Inquiry)
+    /// Answer `same` once the key is loaded and all writes so far are stored.
+    case probe(id: UInt64, key: PeerKey)
     /// Send the cells of this collection that a replica with this `CellQuery` lacks; answer
     /// `differs`. From feature level 3 on.
     case cellsWanted(id: UInt64, key: PeerKey, query: [UInt8])
@@ -65,6 +72,7 @@ public enum PeerMessage: Sendable, Equatable {
     case hintsKept(id: UInt64, hints: [KeptHint])
     case treeTold(id: UInt64, TreeResponse)
     case epochTold(id: UInt64, epoch: UInt64)
+    indirect case found(id: UInt64, Finding)
     case same(id: UInt64)
     /// The sender's own object, empty when it has none.
     case differs(id: UInt64, record: [UInt8])
@@ -81,11 +89,12 @@ public enum PeerMessage: Sendable, Equatable {
     public var answeredID: UInt64? {
         switch self {
         case .wrote(let id, _), .wroteBeside(let id, _, _, _), .same(let id), .differs(let id, _),
-            .forwarded(let id, _),
-            .refused(let id, _), .handedOver(let id, _, _), .treeTold(let id, _):
+            .forwarded(let id, _), .found(let id, _), .refused(let id, _),
+            .handedOver(let id, _, _), .treeTold(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .lock, .unlock, .intent, .cellsWanted, .wait, .bound, .log, .hintsKept, .epochTold,
+            .lock, .unlock, .intent, .propose, .inquiry, .probe, .cellsWanted, .wait, .bound, .log,
+            .hintsKept, .epochTold,
             .executed,
             .control:
             nil
@@ -100,7 +109,7 @@ public enum PeerMessage: Sendable, Equatable {
         switch self {
         case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _, _),
             .forward(let id, _, _), .hint(let id, _, _, _, _), .handoff(let id, _),
-            .tree(let id, _),
+            .tree(let id, _), .propose(let id, _, _), .inquiry(let id, _, _), .probe(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _):
             id == 0 ? nil : id
         case .unlock, .wait, .bound, .log, .hintsWanted, .epochWanted, .execute, .wrote,
@@ -108,7 +117,7 @@ public enum PeerMessage: Sendable, Equatable {
             .handedOver,
             .hintsKept,
             .treeTold,
-            .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
+            .epochTold, .same, .differs, .found, .forwarded, .executed, .refused, .control:
             nil
         }
     }
@@ -120,7 +129,9 @@ public enum PeerMessage: Sendable, Equatable {
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
-        case .unlock, .intent, .cellsWanted, .wait, .bound, .log, .hint, .handoff, .hintsWanted,
+        case .propose(_, _, let write): write.timeoutMs
+        case .unlock, .intent, .inquiry, .probe, .found, .cellsWanted, .wait, .bound, .log, .hint,
+            .handoff, .hintsWanted,
             .tree,
             .treeTold,
             .epochWanted,
@@ -151,10 +162,14 @@ public enum PeerMessage: Sendable, Equatable {
             return .lock(
                 id: id, key: key, mode: mode, fingerprint: fingerprint,
                 patienceMs: left)
+        case .propose(let id, let key, var write):
+            write.timeoutMs = left
+            return .propose(id: id, key: key, write)
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .unlock, .intent, .cellsWanted, .wait, .bound, .log, .hint, .handoff, .hintsWanted,
+        case .unlock, .intent, .inquiry, .probe, .found, .cellsWanted, .wait, .bound, .log, .hint,
+            .handoff, .hintsWanted,
             .tree,
             .treeTold,
             .epochWanted,
@@ -187,6 +202,16 @@ public enum PeerMessage: Sendable, Equatable {
         /// A lock may not wait for a transaction's, or a transaction's for another lock. From
         /// feature level 4 on also: a transaction has the key, so ask again.
         case locked = 10
+        /// A proposal has not seen the replica's copy. From feature level 5 on, as are the rest.
+        case conflict = 11
+        /// The replica already has a proposal's record, which it may not have accepted.
+        case merged = 12
+        /// The client's node has withdrawn one of a proposal's commands, or may have.
+        case fenced = 13
+        /// A forwarded command would run without a proposal, so send it without a receipt.
+        case noReceipt = 14
+        /// A transaction that is still running or being recovered has the key.
+        case busy = 15
     }
 }
 
@@ -248,6 +273,9 @@ public struct PeerConsistency: Sendable, Equatable {
     public var dw: UInt8
     /// What is left of the client's patience; 0: nothing.
     public var timeoutMs: UInt32
+    /// Unless 0, the command must run as a proposal with a `Receipt`, and was forwarded no earlier
+    /// than this long before `beginByNs`. From feature level 5 on.
+    public var receiptWindowMs: UInt32 = 0
     /// Greater than that of every write handed over before on the connection: none is carried out
     /// twice. 0 for what only reads.
     public var sequence: UInt64 = 0

@@ -264,7 +264,7 @@ import Testing
     // MARK: The parts
 
     @Test func `numbers are taken once`() {
-        var taken = ReceivedForwards()
+        var taken = ReceivedSequences()
         let (one, other) = (LinkID(rawValue: 1), LinkID(rawValue: 2))
         let isNew: [Bool] = [5, 5, 3, 3, 6, 80, 5, 17, 17, 16, 200].map {
             taken.insert($0, one, nowNs: 1)

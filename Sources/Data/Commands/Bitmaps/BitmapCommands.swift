@@ -91,7 +91,9 @@ enum BitmapCommands {
     private static func setBit(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let offset = try bitOffset(arguments.argument(2))
         let isOn = bitValue(arguments.integer(3))
-        return KeyOperation(.readModifyWrite, workload: .writes(1, at: offset >> 3)) {
+        return KeyOperation(
+            .readModifyWrite, workload: .writes(1, at: offset >> 3), traits: .mayBeRedundant
+        ) {
             input throws(CommandFailure) in
             try check(offset, input)
             guard let isOn else {

@@ -88,7 +88,7 @@ enum SetCommands {
     private static func add(_ arguments: ArgumentList) -> KeyOperation {
         let members = arguments.arguments(from: 2)
         return KeyOperation(
-            .readModifyWrite, payloadSize: arguments.size(from: 2)
+            .readModifyWrite, payloadSize: arguments.size(from: 2), traits: .mayBeRedundant
         ) {
             input throws(CommandFailure) in
             let set = try input.set() ?? .empty

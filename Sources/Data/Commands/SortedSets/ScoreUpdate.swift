@@ -71,7 +71,8 @@ struct ScoreUpdate: Sendable {
 
     func operation(_ members: [ScoredMember]) -> KeyOperation {
         let size = members.reduce(0) { $0 + $1.member.count + 8 }
-        return KeyOperation(.readModifyWrite, payloadSize: size) { input throws(CommandFailure) in
+        return KeyOperation(.readModifyWrite, payloadSize: size, traits: .mayBeRedundant) {
+            input throws(CommandFailure) in
             let set = try input.sortedSet() ?? .empty
             return increments ? try increment(members[0], in: set) : assign(members, in: set)
         }

@@ -96,7 +96,8 @@ public enum TransactionDecision {
         }
     }
 
-    private static func key(of id: TransactionID) -> [UInt8] {
+    /// The hash that holds the transaction's record, in the system database.
+    public static func key(of id: TransactionID) -> [UInt8] {
         var key = key(id.driver, stripe: id.run % stripes + (id.isLinearizable ? stripes : 0))
         if id.decisionRegion != 0 {
             key = TransactionID.regionalDecisions + [id.decisionRegion] + key

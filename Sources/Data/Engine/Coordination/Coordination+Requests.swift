@@ -15,104 +15,166 @@ extension Coordination {
         {
             return
         }
-        if case .write(
+        if case .propose(let id, let key, let write) = message {
+            guard
+                !precomputes(
+                    write.record, of: key,
+                    .init(message, from: node, link: link, header, context.now), &store, &context)
+            else { return }
+            let request = PeerRequest(
+                id: id, key: ObjectKey(key), link: link, header: header, timeoutMs: write.timeoutMs)
+            serve(
+                .proposal(.init(link: link, id: id, node: node, write: write)), request, &store,
+                &context)
+        } else if case .write(
             let id, let key, let wantsDurability, let record, let timeoutMs, let wantsUncovered,
             let usesReserve) =
             message
         {
-            // No changed cell takes less than a 32nd of its counted size.
-            if record.count > context.settings.loopSizeMax / 32,
-                precomputations.precomputes(
-                    record, of: ObjectKey(key),
-                    .init(message, from: node, link: link, header, context.now), &store, &context)
-            {
-                return
-            }
+            guard
+                !precomputes(
+                    record, of: key, .init(message, from: node, link: link, header, context.now),
+                    &store, &context)
+            else { return }
+            let request = PeerRequest(
+                id: id, key: ObjectKey(key), link: link, header: header, timeoutMs: timeoutMs)
             // What lies beside the write here may have been purged long ago.
             let reports =
                 wantsUncovered
                 && !context.confirmation.mayBeBehindPurge(
-                    context.routing.partition(of: ObjectKey(key)))
-            let event = StoreWaiters.Work.write(
-                StoreWaiters.PeerWrite(
-                    link: link, id: id, record: record, node: node,
-                    wantsDurability: wantsDurability,
-                    wantsReport: reports, usesReserve: usesReserve))
-            serve(event, id: id, ObjectKey(key), header, timeoutMs, link: link, &store, &context)
+                    context.routing.partition(of: request.key))
+            let write = StoreWaiters.PeerWrite(
+                link: link, id: id, record: record, node: node, wantsDurability: wantsDurability,
+                wantsReport: reports, usesReserve: usesReserve)
+            serve(.write(write), request, &store, &context)
         } else if case .check(let id, let key, let fingerprint, let timeoutMs, let sinceNs) =
             message
         {
             guard timeoutMs > 0 else { return context.dropLate(id, link) }
+            let request = PeerRequest(
+                id: id, key: ObjectKey(key), link: link, header: header, timeoutMs: timeoutMs)
             if !store.hints.accounts.isEmpty, BackgroundRequestKind(of: id) == nil,
-                store.hints.delaysRead(of: ObjectKey(key), by: node, context)
+                store.hints.delaysRead(of: request.key, by: node, context)
             {
                 return context.refuse(id, .locked, link)
             }
             serve(
-                .check(link, id: id, fingerprint: fingerprint, sinceNs: sinceNs), id: id,
-                ObjectKey(key), header,
-                timeoutMs, link: link, &store, &context)
+                .check(link, id: id, fingerprint: fingerprint, sinceNs: sinceNs), request, &store,
+                &context)
         } else if case .lock(let id, let key, let mode, let fingerprint, let timeoutMs) =
             message
         {
+            let request = PeerRequest(
+                id: id, key: ObjectKey(key), link: link, header: header, timeoutMs: timeoutMs)
             let check = KeyLocks.Check(node: node, fingerprint: fingerprint, header: header)
-            serveLock(
-                id, on: ObjectKey(key), mode: mode, check, timeoutMs: timeoutMs, link: link, &store,
-                &context)
+            if lockService.request(
+                request, mode: mode, check, participant.branches, &queues, &context)
+            {
+                grantLocks(on: request.key, &store, &context)
+            }
         } else if case .unlock(let id, let key) = message {
             unlock(ObjectKey(key), of: KeyLocks.Owner(round: id, link: link), &store, &context)
         } else if case .intent = message {
             lockService.serveIntent(message, link: link, header, &context)
         } else if case .forward(let id, let consistency, let arguments) = message {
-            receiveForwarded(id, consistency, arguments, link: link, header, &store, &context)
+            let request = forwarding.receive(
+                .init(
+                    id: id, consistency: consistency, arguments: arguments, node: node, link: link),
+                header, conditions, &replies, &context)
+            if let request = consume request { receive(request, &store, &context) }
+        } else {
+            serveRare(message, from: node, link: link, header, &store, &context)
+        }
+    }
+
+    @inline(never)
+    private mutating func serveRare(
+        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        func request(_ id: UInt64, _ key: PeerKey) -> PeerRequest {
+            PeerRequest(id: id, key: ObjectKey(key), link: link, header: header)
+        }
+        if case .probe(let id, let key) = message {
+            serve(.probe(link, id: id), request(id, key), &store, &context)
+        } else if case .inquiry(let id, let key, let inquiry) = message {
+            // The replicas may have changed.
+            guard header.epoch == context.routing.epoch else {
+                return context.refuse(id, .epoch, link)
+            }
+            serve(.inquiry(link, id: id, inquiry), request(id, key), &store, &context)
         } else if case .hint(let id, let target, let name, let wantsDurability, let record) =
             message
         {
             replicaService.keepHint(
-                id, record, of: ObjectKey(name), for: target, wantsDurability: wantsDurability,
-                link: link, header, &store, &context)
+                request(id, name), record, for: target, wantsDurability: wantsDurability, &store,
+                &context)
         } else if case .cellsWanted(let id, let key, let query) = message {
             serve(
-                .cellQuery(link, id: id, query: query), id: id, ObjectKey(key), header,
-                PeerMessage.unlimitedPatienceMs, link: link, &store, &context)
+                .cellQuery(link, id: id, query: query), request(id, key), &store, &context)
         } else if case .epochWanted(let id) = message {
             context.effects.append(
                 .answer(link, .epochTold(id: id, epoch: context.routing.epoch), after: .none))
         }
     }
 
-    /// The one place where `ReplicaService.serve` is inlined.
-    private mutating func serve(
-        _ event: StoreWaiters.Work, id: UInt64, _ key: ObjectKey, _ header: PeerFrameHeader,
-        _ timeoutMs: UInt32, link: LinkID, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        replicaService.serve(
-            event, id: id, key, header, timeoutMs, link: link, &lockService, &logs, &storeWaiters,
-            &store, &context)
+    /// Whether a worker decodes the record first, and the message is served again afterwards.
+    @inline(__always)
+    private mutating func precomputes(
+        _ record: [UInt8], of key: PeerKey, _ message: @autoclosure () -> EarlyMessages.Waiting,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        // No changed cell takes less than a 32nd of its counted size.
+        record.count > context.settings.loopSizeMax / 32
+            && precomputations.precomputes(record, of: ObjectKey(key), message(), &store, &context)
     }
 
-    private mutating func receiveForwarded(
-        _ id: UInt64, _ consistency: PeerConsistency, _ arguments: [[UInt8]], link: LinkID,
-        _ header: PeerFrameHeader, _ store: inout ReplicaStore, _ context: inout ShardContext
+    /// Serves a request about a key, after loading its object if need be.
+    private mutating func serve(
+        _ work: StoreWaiters.Work, _ request: PeerRequest, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
-        let request = forwarding.receive(
-            id, consistency, arguments, link: link, header, conditions, &replies, &context)
-        if let request = consume request { receive(request, &store, &context) }
+        if let handle = replicaService.find(for: work, request, &storeWaiters, &store, &context) {
+            serveLoaded(work, handle, &store, &context)
+        }
+    }
+
+    @inline(__always)
+    mutating func serveLoaded(
+        _ work: StoreWaiters.Work, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        context.pacer.notePeerRequest()
+        switch work {
+        case .proposal(let proposal): consider(proposal, handle, &store, &context)
+        case .write(let write):
+            ReplicaService.serve(
+                write, handle, &lockService.intents, &storeWaiters, &store, &context)
+        case .check(let link, let id, let fingerprint, let sinceNs):
+            // Such a check names the time of an expiry, which a write in the log may have averted.
+            if BackgroundRequestKind(of: id) == .expiry,
+                logs.hasUnappliedWrite(
+                    of: store.withEntry(handle) { $0.key }, beforeMs: fingerprint)
+            {
+                return context.refuse(id, .overloaded, link)
+            }
+            let refusal = ReplicaService.refusal(
+                ofCheckBy: .init(round: id, link: link), handle, &lockService, &store, &context)
+            if let refusal { return context.refuse(id, refusal, link) }
+            ReplicaService.compare(
+                fingerprint, sinceNs: sinceNs, for: (id, link), handle: handle, &store, &context)
+        case .cellQuery(let link, let id, let query):
+            ReplicaService.sendCells(query, id, handle: handle, link: link, &store, &context)
+        case .inquiry(let link, let id, let inquiry):
+            let finding = investigate(inquiry, handle, &store, &context)
+            context.answerOnceStored(.found(id: id, finding), link, batch: store.batch(of: handle))
+        case .probe(let link, let id):
+            context.answerOnceStored(.same(id: id), link, batch: context.batches.last)
+        case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
+        }
     }
 
     // MARK: Locks
-
-    private mutating func serveLock(
-        _ id: UInt64, on key: ObjectKey, mode: LockMode, _ check: KeyLocks.Check, timeoutMs: UInt32,
-        link: LinkID, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let isQueued = lockService.request(
-            id, on: key, mode: mode, check, timeoutMs: timeoutMs, link: link, participant.branches,
-            &queues, &context)
-        if isQueued { grantLocks(on: key, &store, &context) }
-    }
-
     mutating func unlock(
         _ key: ObjectKey, of owner: KeyLocks.Owner, _ store: inout ReplicaStore,
         _ context: inout ShardContext
@@ -123,16 +185,18 @@ extension Coordination {
     }
 
     /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
-    /// may still have to supersede what it did not know. Nor while a write is prepared: the arbiter
-    /// may lack it.
+    /// may still have to supersede what it did not know. Nor while a write is prepared or proposed:
+    /// the copy that a grant shows would lack it.
     mutating func grantLocks(
         on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         defer { lockService.keyLocks.trimLeases(on: key, ofAll: false, context.now) }
         var isOverwriting = store.peek(key).map { lastWrites.overwrite(of: $0) != 0 } ?? false
         if injected(.locksBesideOverwrites) { isOverwriting = false }
-        guard !isOverwriting, !lockService.intents.isPrepared(key) else { return }
-        for lock in lockService.keyLocks.grant(on: key) {
+        guard !isOverwriting, !proposals.blocks(key), !lockService.intents.isPrepared(key) else {
+            return
+        }
+        for lock in lockService.keyLocks.grant(on: key, context.now) {
             let id = lock.owner.round
             guard let link = lock.owner.link, let check = lock.check else {
                 notices.post(.ownLockGranted(round: id), &context)
@@ -140,14 +204,19 @@ extension Coordination {
             }
             // A load is never given up early: the response tells the peer that the disk works.
             serve(
-                .check(link, id: id, fingerprint: check.fingerprint), id: id, key, check.header,
-                StalledPeers.requestTimeoutMs, link: link, &store, &context)
+                .check(link, id: id, fingerprint: check.fingerprint),
+                PeerRequest(
+                    id: id, key: key, link: link, header: check.header,
+                    timeoutMs: StalledPeers.requestTimeoutMs), &store, &context)
         }
     }
 
     mutating func expireLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for (key, lock) in lockService.keyLocks.expired(nowNs: context.now.monotonicNs) {
             guard lockService.expire(lock, on: key, &context) else { continue }
+            if lock.isOfMajority, lock.owner.link == nil, !lock.isGranted {
+                notices.post(.ownLockRefused(round: lock.owner.round), &context)
+            }
             unlock(key, of: lock.owner, &store, &context)
         }
     }
@@ -161,11 +230,10 @@ extension Coordination {
         lockService.keyLocks.forget(arbiter: node)
         for (key, lock) in lockService.keyLocks.all
         where lock.check?.node == node || lock.claim?.id.driver == node {
-            if lock.claim != nil, lock.isGranted {
-                lockService.recover(lock, on: key, &context)
-            } else if lock.check?.node == node {
-                unlock(key, of: lock.owner, &store, &context)
-            }
+            guard lockService.revoke(lock, on: key, &context),
+                lock.isGranted || lock.check?.node == node
+            else { continue }
+            unlock(key, of: lock.owner, &store, &context)
         }
     }
 }

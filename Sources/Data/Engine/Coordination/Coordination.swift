@@ -31,6 +31,8 @@ struct Coordination: Sendable {
     var storeWaiters = StoreWaiters()
     var reads = ReadRounds()
     var writes = WriteRounds()
+    var proposals = Proposals()
+    var receipts = Receipts()
     var remoteWrites = RemoteWrites()
     var lastWrites = LastWrites()
     var backlog = Backlog()
@@ -50,8 +52,13 @@ struct Coordination: Sendable {
     var pinnedSlots = PinnedSlots()
     /// When the shard first reached a peer.
     var firstLinkNs: UInt64?
+    /// When the last connection to each peer opened. Looked up and never iterated.
+    var linksOpenedNs: [NodeNumber: UInt64] = [:]
     var startupLinks = StartupLinks()
     var stalledPeers = StalledPeers()
+    /// Of `reviewStalls`.
+    var nextReviewNs: UInt64 = 0
+    var levelSwitch: LevelSwitch?
 
     /// The bounds on commands without a reply, and on the size of their values.
     let limits: (count: Int, bytes: Int, smallSize: Int)
@@ -155,6 +162,7 @@ struct Coordination: Sendable {
     // MARK: Peers
 
     mutating func noteLinkOpened(to node: NodeNumber, _ context: inout ShardContext) {
+        linksOpenedNs[node] = context.now.monotonicNs
         reads.latencies.add(node)
         forwarding.latencies.add(node)
         forwarding.clocks.forget(node)
@@ -208,6 +216,7 @@ struct Coordination: Sendable {
                     id, reply, from: node, &queues, &replies, &context)
             else { return }
             advance(lane, Turn(), &store, &context)
+        case .found(let id, let finding): noteFinding(finding, of: id, from: node, &store, &context)
         case .epochTold(let id, let epoch):
             gate.noteResponse(to: id, epoch: epoch, from: node, in: &context.confirmation)
             reviewConfirmation(&context)
@@ -217,7 +226,7 @@ struct Coordination: Sendable {
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
         case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
-            .handoff, .wait, .bound, .log, .intent, .cellsWanted,
+            .handoff, .wait, .bound, .log, .intent, .propose, .inquiry, .probe, .cellsWanted,
             .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }
@@ -229,12 +238,19 @@ struct Coordination: Sendable {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         switch FlightKind(of: id) {
+        case .read where refusal == .busy: backOff(behindTransaction: id, &store, &context)
+        // Its request has waited in line until the round's timeout, or for a newer topology.
+        case .read
+        where (refusal == .late || refusal == .epoch)
+            && reads.rounds.look(
+                id, { $0?.isAwaitingLocks == true && $0?.locks.isOfMajority == true }):
+            backOff(id, &store, &context)
         case .read where refusal == .locked || lacksArbiter(id, node, refusal, &context):
             backOff(id, &store, &context)
         case .read:
             noteRead(id, .failed, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)
-        case .write: failWrite(id, at: node, isNoReplica: refusal == .notReplica, &store, &context)
+        case .write: noteFailure(ofWrite: id, at: node, refusal, &store, &context)
         case .forward:
             guard
                 let lane = forwarding.failForward(
@@ -278,6 +294,7 @@ struct Coordination: Sendable {
         if !store.copies.incoming.isEmpty { abandonReadsOfCopiedKeys(&store, &context) }
         replies.failedWrites.tick(nowNs: context.now.monotonicNs)
         if !stalledPeers.isEmpty { stalledPeers.tick(&context) }
+        reviewStalls(&store, &context)
         tickRegions(&context)
         precomputations.tick(&replies, &context)
         storePrecomputed(&store, &context)
@@ -299,9 +316,11 @@ struct Coordination: Sendable {
     mutating func deliverNotice(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         switch takeOldestNotice(&context) {
         case .wake(let line): wake(line, &store, &context)
-        case .overwriteEnded(let key): wakeAfterOverwrite(of: key, &store, &context)
+        case .writeEnded(let key): wakeAfterWrite(of: key, &store, &context)
         case .grantLocks(let key): grantLocks(on: key, &store, &context)
         case .claimArrived(let key): rejectBusySteps(on: key, &store, &context)
+        case .release(let locks, let key): release(locks, on: key, &store, &context)
+        case .ownLockBusy(let id): backOff(behindTransaction: id, &store, &context)
         case .ownLockRefused(let id): backOff(id, &store, &context)
         case .ownLockGranted(let id):
             if store.hasLaggingKeys { distrustOwnCopyIfLagging(in: id, &store, &context) }
@@ -378,7 +397,7 @@ extension Coordination {
             ("key queues", queues.isEmpty), ("reads", !reads.isAwaited),
             ("writes", writes.commandCount == 0 && (writes.rounds.count > 0 || writes.bytes == 0)),
             ("writes to other regions", remoteWrites.commandCount == 0),
-            ("store waiters", storeWaiters.commandCount == 0),
+            ("proposals", proposals.isEmpty), ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
             (
                 "transactions",

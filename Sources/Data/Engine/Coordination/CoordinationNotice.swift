@@ -4,12 +4,15 @@ internal import MartletRecords
 /// Work that `Coordination` or one of its parts leaves until the current step is over.
 enum CoordinationNotice: Sendable {
     case wake(Line)
-    case overwriteEnded(ObjectKey)
+    case writeEnded(ObjectKey)
     case grantLocks(ObjectKey)
+    case release(HeldLocks, ObjectKey)
     /// A transaction has asked for the key's lock.
     case claimArrived(ObjectKey)
     case ownLockGranted(round: UInt64)
     case ownLockRefused(round: UInt64)
+    /// See `PeerMessage.Refusal.busy`.
+    case ownLockBusy(round: UInt64)
     /// - Parameter write: the write that counts the hint towards its quorum, if any.
     case keepHint(
         ObjectKey, record: [UInt8], target: NodeNumber,

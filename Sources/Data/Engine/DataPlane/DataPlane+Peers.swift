@@ -6,17 +6,28 @@ extension DataPlane {
     mutating func receive(
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {
+        if coordination.levelSwitch != nil {
+            coordination.noteEpoch(header.epoch, of: node, context)
+        }
+        guard !coordination.isDuplicate(message, link: link, context.now) else { return }
+        receiveOnce(message, from: node, link: link, header)
+    }
+
+    mutating func receiveOnce(
+        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
+    ) {
         if maintenance.refuses(message, from: node, link, &context) { return }
         if early.holds(message, from: node, link: link, header, &context) { return }
         dispatch(message, from: node, link: link, header)
     }
 
-    /// Like `receive`, but never waits for a newer topology.
+    /// Like `receiveOnce`, but never waits for a newer topology.
     mutating func dispatch(
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {
         switch message {
-        case .write, .check, .lock, .unlock, .intent, .cellsWanted, .forward, .hint, .epochWanted:
+        case .write, .check, .lock, .unlock, .intent, .propose, .inquiry, .probe, .cellsWanted,
+            .forward, .hint, .epochWanted:
             coordination.serve(message, from: node, link: link, header, &store, &context)
         case .wait(let message):
             blocking.receive(message, from: node, link: link, &store, &context)
@@ -28,7 +39,7 @@ extension DataPlane {
             maintenance.serve(
                 message, from: node, link: link, header, coordination, &store, &context)
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
-            .forwarded, .refused:
+            .found, .forwarded, .refused:
             guard Maintenance.awaits(message) else {
                 return coordination.noteResponse(message, from: node, &store, &context)
             }

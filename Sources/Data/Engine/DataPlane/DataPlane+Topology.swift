@@ -27,6 +27,7 @@ extension DataPlane {
         adoptBounds(topology, isReset: change.isFlush || split != nil)
         store.journals.adopt(topology, &context)
         blocking.noteRoutingChange()
+        coordination.followLevel(from: former.featureLevel, context)
         coordination.followLogs(&context)
         if change.isMove { coordination.followMove(change, former: former, &store, &context) }
         if context.routing.regions.coordinatesOthers(than: former.regions) {
@@ -41,7 +42,7 @@ extension DataPlane {
         }
         maintenance.follow(change, &store, &context)
         for one in early.take() {
-            receive(
+            receiveOnce(
                 one.late(nowNs: context.now.monotonicNs), from: one.node, link: one.link, one.header
             )
             deliverReports()

@@ -222,6 +222,11 @@ public struct DataPlane: Sendable {
         coordination.lockService.intents.writes(of: id)
     }
 
+    public mutating func takeProposalReports() -> [ProposalReport] {
+        coordination.proposals.reports.isEmpty
+            ? [] : exchange(&coordination.proposals.reports, with: [])
+    }
+
     /// The transactions whose intents wait for a decision.
     public var inDoubtCount: Int { coordination.lockService.intents.doubtCount }
 

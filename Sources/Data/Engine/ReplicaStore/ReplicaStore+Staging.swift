@@ -3,7 +3,7 @@ internal import MartletEssentials
 internal import MartletObjects
 internal import MartletRecords
 
-/// A transaction's private copy of an object.
+/// The private copy of an object on which a transaction or a proposal writes.
 ///
 /// Its writes have real dots, so its record can be merged by any node, any number of times. This
 /// node must therefore not give those dots to other writes while the record may still be merged.
@@ -136,6 +136,38 @@ extension ReplicaStore {
         let stored = store(handle: handle, given: whole, change: .event, &context)
         if stored.isEmpty, cache[handle].spill == nil { cache[handle].object = staged.base }
         return stored.isEmpty ? stored : staged.record ?? stored
+    }
+
+    /// Stores the staged object, or merges it if the entry has changed. Returns whether it could.
+    mutating func commitOrMerge(
+        _ staged: StagedObject, record: [UInt8], to handle: CacheHandle,
+        _ context: inout ShardContext
+    ) -> Bool {
+        if canCommit(staged, to: handle, &context) {
+            return !commit(staged, record: record, to: handle, &context).isEmpty
+        }
+        guard !staged.isCorrupt else { return false }
+        snapshotBeforeChange(handle)
+        return merge(
+            delta(of: staged, record: record, for: handle), into: handle, .fetched, &context) == nil
+    }
+
+    /// What to merge into an entry that is no longer the staged object's base.
+    mutating func delta(of staged: StagedObject, record: [UInt8], for handle: CacheHandle) -> Delta
+    {
+        let isPatch = ObjectPatch.isPatch(record)
+        var delta = Delta(head: staged.entry.object, headRecord: isPatch ? nil : record)
+        if isPatch, withObject(handle, { $0.context.includes(staged.base.context) }) {
+            delta.change = .patch([])
+        }
+        return delta
+    }
+
+    /// Gives the key a new actor of this node, which every write that follows it here will know.
+    mutating func storeNewActor(_ handle: CacheHandle, _ context: inout ShardContext) {
+        snapshotBeforeChange(handle)
+        renewActor(handle: handle, &context)
+        store(handle: handle, &context)
     }
 
     /// - Parameter mayBeMerged: whether its record may be merged although this node has not.

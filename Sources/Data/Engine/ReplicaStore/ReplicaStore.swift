@@ -426,7 +426,7 @@ struct ReplicaStore: Sendable {
     }
 
     /// Continues the key under a new actor.
-    private mutating func renewActor(handle: CacheHandle, _ context: inout ShardContext) {
+    mutating func renewActor(handle: CacheHandle, _ context: inout ShardContext) {
         context.counters.actorsRenewed += 1
         if let index = stagedKeys.index(of: cache[handle].key) { stagedKeys.values[index] = false }
         let knownMs = cache[handle].object.context.newestEpochMs(of: context.settings.node)

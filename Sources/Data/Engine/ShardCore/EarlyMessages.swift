@@ -43,11 +43,11 @@ struct EarlyMessages: Sendable {
                 header.fence > context.routing.epoch
                     || arguments.count > 1 && context.routing.isTaking(arguments[1])
             else { return false }
-        case .write, .check, .lock, .unlock, .intent, .hint, .cellsWanted, .log:
+        case .write, .check, .lock, .unlock, .intent, .propose, .inquiry, .hint, .cellsWanted, .log:
             guard header.fence > context.routing.epoch else { return false }
         case .refused(_, .epoch): break
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
-            .handedOver, .wait, .bound,
+            .handedOver, .wait, .bound, .probe, .found,
             .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             return false
         }
@@ -103,6 +103,8 @@ extension PeerMessage {
         case .write(_, _, _, let record, _, _, _), .hint(_, _, _, _, let record),
             .intent(_, _, _, let record, _):
             record.count
+        case .propose(_, _, let write):
+            write.receipts.reduce(write.record.count) { $0 + $1.reply.count }
         case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
         case .log(let message):
             if case .append(let append) = message.body {
@@ -111,7 +113,7 @@ extension PeerMessage {
                 0
             }
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .check, .lock, .unlock,
-            .wait, .bound, .cellsWanted, .execute, .wrote,
+            .wait, .bound, .cellsWanted, .inquiry, .probe, .found, .execute, .wrote,
             .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:

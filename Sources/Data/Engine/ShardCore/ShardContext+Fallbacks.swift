@@ -45,7 +45,7 @@ extension ShardContext {
         return reached < size - fallbacksAllowed(inQuorumOf: size, key, replicas)
     }
 
-    private func isGlobal(_ key: ObjectKey) -> Bool { routing.regions.areSeveral && !isLocal(key) }
+    func isGlobal(_ key: ObjectKey) -> Bool { routing.regions.areSeveral && !isLocal(key) }
 }
 
 extension Routing {

@@ -124,6 +124,12 @@ struct ShardContext: Sendable {
         effects.append(.answer(link, .refused(id: id, refusal), after: .none))
     }
 
+    /// Responds once the batch is as durable as an acknowledged write.
+    mutating func answerOnceStored(_ response: PeerMessage, _ link: LinkID, batch: UInt64) {
+        let hold = Hold(batch: batch, isDurable: settings.acknowledgesDurable)
+        effects.append(.answer(link, response, after: batches.left(of: hold)))
+    }
+
     /// Refuses a request whose sender has stopped waiting.
     mutating func dropLate(_ id: UInt64, _ link: LinkID) {
         counters.lateDrops += 1

@@ -27,6 +27,14 @@ public struct ShardCounters: Sendable, Equatable {
     /// Read rounds that locked their key, and locks that were given up or expired.
     public var lockRounds: UInt64 = 0
     public var lockTimeouts: UInt64 = 0
+    /// Proposals that were made, that all replicas refused, and whose outcome stayed unknown.
+    public var proposals: UInt64 = 0
+    public var proposalsRefused: UInt64 = 0
+    public var proposalsAbandoned: UInt64 = 0
+    /// The `writes` that were proposed before they were stored.
+    public var proposedWrites: UInt64 = 0
+    /// Forwarded commands whose replicas were asked for their outcome.
+    public var inquiries: UInt64 = 0
     /// Elections of partition logs that were won, and the `writes` that went through a log.
     public var logElections: UInt64 = 0
     public var logWrites: UInt64 = 0

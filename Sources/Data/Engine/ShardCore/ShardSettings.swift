@@ -72,6 +72,8 @@ public struct ShardSettings: Sendable {
     public var purgeRestNs: UInt64 = 60_000_000_000
     /// Whether commands wait for the members' epochs after a start or a stall.
     public var confirmsEpoch = false
+    /// Whether `DataPlane.takeProposalReports` has anything.
+    public var reportsProposals = false
     /// Whether the operator has declared that a directory whose topology names no other member is
     /// the whole cluster, even if it was restored.
     public var isDeclaredAlone = false

@@ -1,4 +1,5 @@
 public import MartletCommands
+package import MartletEssentials
 public import MartletPeerProtocol
 public import MartletRecords
 
@@ -44,12 +45,27 @@ public struct Request: Sendable {
         /// A later step, which has the lock or does without it.
         case step
     }
+    /// What the receipt of a forwarded command needs besides its `Origin`.
+    package struct ReceiptTerms: Sendable {
+        /// No later than its forwarding, by this node's monotonic clock.
+        package let sentNs: UInt64
+        /// The low bits of the epoch by which the client's node knows the key's replicas.
+        package let epoch: UInt32
+        package let node: NodeNumber
+
+        package init(sentNs: UInt64, epoch: UInt64, node: NodeNumber) {
+            (self.sentNs, self.epoch, self.node) = (sentNs, UInt32(truncatingIfNeeded: epoch), node)
+        }
+    }
+
     public var origin: Origin
     public var key: ObjectKey
     public var operation: Operation
     public var consistency: Consistency
     /// Its sender sets the kinds of reads and of a block's parts, and the engine the others.
     package var kind = Kind.plain
+    /// Set if it may write only by a proposal.
+    package var receipt: ReceiptTerms?
     /// A write must not start from this time on, by this node's monotonic clock: the node that
     /// forwarded it has stopped waiting.
     public var beginByNs: UInt64 = .max

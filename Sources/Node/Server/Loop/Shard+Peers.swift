@@ -45,7 +45,8 @@ extension Shard: PeerHost {
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
             .intent(_, let key, _, _, _),
-            .cellsWanted(_, let key, _):
+            .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key, _),
+            .probe(_, let key):
             position = Position(rawValue: key.position)
         case .wait(let message): position = Position(rawValue: message.key.position)
         case .bound(let message): position = Position(rawValue: message.position)
@@ -71,7 +72,7 @@ extension Shard: PeerHost {
             return clients.serve(arguments, from: node, done: done)
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
-            .forwarded, .executed, .refused, .control:
+            .found, .forwarded, .executed, .refused, .control:
             return
         }
         let target = services.shard(of: position)
@@ -91,7 +92,9 @@ extension Shard: PeerHost {
         _ header: PeerFrameHeader
     ) {
         var lookup: Prefetch.Lookup?
-        if case .write(_, let key, _, _, _, _, _) = message {
+        if case .propose(_, let key, _) = message {
+            lookup = .write(Position(rawValue: key.position))
+        } else if case .write(_, let key, _, _, _, _, _) = message {
             lookup = .write(Position(rawValue: key.position))
         } else if case .check(_, let key, _, _, _) = message {
             lookup = .read(Position(rawValue: key.position))

@@ -555,8 +555,8 @@ extension PeerMessage {
     fileprivate var isAnsweredSoon: Bool {
         switch self {
         case .write(let id, _, _, _, _, _, _), .intent(let id, _, _, _, _): id != 0
-        case .check: true
-        case .lock, .unlock, .cellsWanted, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+        case .check, .propose, .inquiry, .probe: true
+        case .lock, .unlock, .found, .cellsWanted, .hint, .handoff, .hintsWanted, .tree, .treeTold,
             .epochWanted,
             .forward, .execute, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,

@@ -70,6 +70,56 @@ extension InjectedBug {
             Row(
                 "a locking round relies on the copy of an arbiter that has missed the last write",
                 test: "FitnessTests")
+        case .acceptsUnseenCopy:
+            Row("a replica accepts a proposal that has not seen its copy", test: "ProposalTests")
+        case .acceptsBesideLocks:
+            Row(
+                "a replica accepts a proposal while another round has its lock",
+                test: "ProposalTests")
+        case .acceptsBesideOwnProposal:
+            Row(
+                "a replica grants locks and accepts proposals beside its own proposal",
+                test: "ProposalTests")
+        case .choosesByOneAcceptance:
+            Row("one acceptance chooses a proposal", test: "ProposalTests")
+        case .proposesWithoutOwnLock:
+            Row("a round proposes although its own lock has ended", test: "ProposalTests")
+        case .proposesWithoutLocks:
+            Row("a SET is proposed where one acceptance does not choose it", test: "ProposalTests")
+        case .repeatsDoubtfulProposals:
+            Row(
+                "a command runs again after the connection of its proposal broke",
+                test: "ProposalTests")
+        case .reusesDoubtfulDots:
+            Row(
+                "a coordinator reuses the dots of a proposal that it has given up",
+                test: "ProposalTests")
+        case .unverifiedReplicaAccepts:
+            Row("an unverified replica accepts proposals", test: "ProposalTests")
+        case .fallsBackWhenSlow:
+            Row("a stalled primary counts as a majority that is gone", test: "ProposalTests")
+        case .keepsNoReceipts:
+            Row("a replica keeps no receipt of a forwarded command", test: "ProposalTests")
+        case .ignoresFences:
+            Row("a replica accepts a command that it has promised to refuse", test: "ProposalTests")
+        case .trustsOneFence:
+            Row("one replica's promise lets a forwarded command run again", test: "ProposalTests")
+        case .trustsContestedReceipts:
+            Row("a receipt is trusted although its coordinator has moved on", test: "ProposalTests")
+        case .commitsWithoutLocks:
+            Row("a one-key commit is accepted without its lock", test: "ProposalTests")
+        case .storesIntentsWithoutLocks:
+            Row("a replica stores an intent without its lock", test: "ProposalTests")
+        case .skipsLockConfirmation:
+            Row(
+                "the locks of keys that a transaction has read are not confirmed",
+                test: "ProposalTests")
+        case .readsPassMajorityLocks:
+            Row("a replica serves reads under a transaction's lock", test: "ProposalTests")
+        case .bypassesSlowDecisions:
+            Row(
+                "an intent is bypassed although its decision's majority is not gone",
+                test: "ProposalTests")
         // A hint is one of the w copies of a write.
         case .dropsHintsEarly:
             Row(

@@ -51,6 +51,10 @@ struct DotLedger {
         var node: NodeNumber
     }
 
+    /// The dots of each node's last proposal of a key. Looked up and never iterated.
+    private var proposed: [Writer: [Dot]] = [:]
+    /// Those of them that some node has stored. Looked up and never iterated.
+    private var storedProposals: Set<Writer> = []
     private var flushStamps: [UInt64] = []
     /// At index i, the first and last time that a prunable context of the key had more than i
     /// actors. Looked up and never iterated.
@@ -103,6 +107,40 @@ struct DotLedger {
             let keys = stores.map { Text.show($0.key.bytes) }
             violations.append(
                 "node \(node) made \(found) new dots for \(writes) writes: \(keys)")
+        }
+    }
+
+    /// `node` has made a write on a private copy, which it proposes.
+    mutating func noteProposed(
+        _ key: ObjectKey, _ object: Object, by node: NodeNumber, isFirst: Bool, _ origin: Origin
+    ) {
+        guard !key.mayBeStaged, let dot = object.latestDot(of: node) else { return }
+        let writer = Writer(key: key, node: node)
+        if isFirst {
+            proposed[writer] = []
+            storedProposals.remove(writer)
+        }
+        guard !isMade(key, dot) else {
+            return violations.append(
+                "\(dot) of \(Text.show(key.bytes)) is proposed for a second write")
+        }
+        noteWrite(key, dot, object, origin)
+        proposed[writer]?.append(dot)
+    }
+
+    /// The writes of the node's last proposal have never happened.
+    mutating func withdrawProposal(of key: ObjectKey, by node: NodeNumber) {
+        let writer = Writer(key: key, node: node)
+        if storedProposals.remove(writer) != nil {
+            violations.append(
+                "node \(node) has withdrawn a stored proposal of \(Text.show(key.bytes))")
+        }
+        for dot in proposed.removeValue(forKey: writer) ?? [] {
+            let event = Event(key: key, dot: dot)
+            if let value = facts.removeValue(forKey: event)?.value {
+                dots[value]?.removeAll { $0 == event }
+            }
+            made[key]?.removeAll { $0 == dot }
         }
     }
 
@@ -174,6 +212,12 @@ struct DotLedger {
 
     /// A node stores this object, whatever the reason.
     private mutating func noteStore(_ key: ObjectKey, _ object: Object) {
+        for entry in object.context.entries {
+            let writer = Writer(key: key, node: entry.actor.node)
+            if proposed[writer]?.first.map(object.context.contains) == true {
+                storedProposals.insert(writer)
+            }
+        }
         for entry in object.entries {
             guard let fact = facts[Event(key: key, dot: entry.dot)] else {
                 violations.append("unknown dot \(entry.dot) of \(Text.show(key.bytes))")

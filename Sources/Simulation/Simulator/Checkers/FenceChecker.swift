@@ -76,7 +76,7 @@ extension PeerMessage {
     fileprivate var key: ObjectKey? {
         switch self {
         case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _, _),
-            .hint(_, _, let key, _, _),
+            .hint(_, _, let key, _, _), .propose(_, let key, _),
             .lock(_, let key, _, _, _):
             return ObjectKey(key)
         case .forward(_, _, let arguments):

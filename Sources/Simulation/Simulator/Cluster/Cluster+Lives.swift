@@ -37,7 +37,7 @@ extension Cluster {
             driftMsMax: options.driftMsMax, trustHorizonMs: horizonMs,
             epochsUsedMs: facts.epochCeilingMs)
         settings.stampsUsedMs = self[index].disk.stampsUsedMs
-        settings.mode = options.mode
+        (settings.mode, settings.reportsProposals) = (options.mode, true)
         settings.pageStorage = self[index].pages
         settings.requestTimeoutMs = options.consistency.timeoutMs
         settings.hintBytesMax = options.hintBytesMax

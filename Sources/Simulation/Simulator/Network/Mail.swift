@@ -225,7 +225,8 @@ struct Mail {
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
             .intent(_, let key, _, _, _),
-            .cellsWanted(_, let key, _):
+            .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key, _),
+            .probe(_, let key):
             return sharding.shard(of: Position(rawValue: key.position))
         case .bound(let message): return sharding.shard(of: Position(rawValue: message.position))
         case .wait(let message): return sharding.shard(of: Position(rawValue: message.key.position))

@@ -10,6 +10,16 @@ internal import MartletRecords
 
 /// What the ledger is told.
 extension NodeLoop {
+    func note(_ report: ProposalReport) {
+        let node = cluster[index].number
+        switch report {
+        case .staged(let key, let object, let isFirst):
+            let origin = DotLedger.Origin(timeNs: cluster.timeNs, epoch: state.topology.epoch)
+            cluster.ledger.noteProposed(key, object, by: node, isFirst: isFirst, origin)
+        case .withdrawn(let key): cluster.ledger.withdrawProposal(of: key, by: node)
+        }
+    }
+
     /// Enters the stores of one event into the ledger.
     func note(_ effects: [ShardEffect], writes: Int) {
         var stores: [(key: ObjectKey, object: Object)] = []

@@ -222,8 +222,10 @@ struct NodeLoop {
         // A key whose record tells too little gets a dot of its own, which is no write.
         let renewed = after.actorsRenewed - before.actorsRenewed
         let coverings = after.coverings - before.coverings
-        // A log's writes are stored later, or never.
-        let logged = after.logWrites - before.logWrites
+        // The writes of logs and proposals are stored later, or never.
+        let logged =
+            after.logWrites - before.logWrites + after.proposedWrites - before.proposedWrites
+        for report in state.plane.takeProposalReports() { note(report) }
         let writes = after.writes - before.writes - standIns - logged + renewed + coverings
         guard !effects.isEmpty || writes > 0 else { return }
         state.wasActive = true

@@ -11,7 +11,8 @@ extension Plan {
     /// One run in eleven upgrades from an earlier level, and one in twelve has `available` as its
     /// default mode. The others run what a new cluster does.
     mutating func drawFeatures(_ random: inout SeededRandom) {
-        let old: FeatureLevel = random.oneIn(3) ? .initial : .collections
+        let old: FeatureLevel =
+            random.oneIn(3) ? .initial : options.seed.isMultiple(of: 2) ? .collections : .fourth
         options.builds = Upgrades.firstBuilds(of: options.seed, nodes: options.nodes, old: old)
         options.featureLevel = options.builds == nil ? .highest : old
         guard !isRaftOnly else { return }

@@ -100,8 +100,18 @@ struct Trace {
         case .lock(let id, let key, let mode, _, _):
             keys[id] = key.bytes
             return "lock \(Text.show(key.bytes))"
-                + (mode.isExclusive ? ", exclusively" : "")
+                + (mode.isExclusive && mode.majoritySinceNs == nil ? ", exclusively" : "")
                 + (mode.claim.map { ", for transaction \($0.id.serial)" } ?? "")
+        case .propose(let id, let key, let write):
+            keys[id] = key.bytes
+            let object = names.text(record: write.record, key: key.bytes)
+            return "propose \(Text.show(key.bytes)) = \(object)" + (write.isResent ? ", again" : "")
+        case .inquiry(_, let key, let inquiry):
+            let coordinator = Machine.name(Int(inquiry.coordinator.rawValue))
+            return "inquiry about \(Text.show(key.bytes)) at \(coordinator)"
+        case .found(_, .accepted): return "found accepted"
+        case .found(_, let finding): return "found \(finding)"
+        case .probe(_, let key): return "probe \(Text.show(key.bytes))"
         case .cellsWanted(let id, let key, _):
             keys[id] = key.bytes
             return "cells of \(Text.show(key.bytes))?"

@@ -135,7 +135,12 @@ extension Coordination {
             case .readModifyWrite: max(bounded.r, bounded.w)
             }
         return context.now.monotonicNs < endNs
-            && context.awaitsVerdict(onQuorumOf: size, command.request.key, replicas)
+            && (context.awaitsVerdict(onQuorumOf: size, command.request.key, replicas)
+                // Its own quorums count only once the majority is gone.
+                || 2 * size <= replicas.primaries && command.needsLock(replicas)
+                    && context.usesMajorities(replicas)
+                    && context.isOrdered(command.request.key)
+                    && !context.routing.canReachMajority(of: replicas))
     }
 }
 
@@ -145,7 +150,7 @@ extension WriteRounds {
         guard commandCount > 0 else { return false }
         return rounds.least { round in
             !round.isAnswered && round.key == connection.key
-                && round.recipients.origin.source == connection.source ? 0 : .max
+                && round.connections.contains(connection) ? 0 : .max
         } == 0
     }
 }

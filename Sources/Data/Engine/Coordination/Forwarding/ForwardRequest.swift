@@ -23,6 +23,10 @@ struct ForwardRequest: InFlight {
     var lackedSpace = false
     /// Whether a node has refused it as late, or for an old epoch. That allows one retry.
     var wasLate = false
+    /// Set while the attempt in flight has a receipt, and its replicas may tell its outcome.
+    var inquest: Inquest?
+    /// Cleared once a node could not run it as a proposal.
+    var mayHaveReceipt = true
 
     var isInFlight: Bool { last != nil || isLost }
 

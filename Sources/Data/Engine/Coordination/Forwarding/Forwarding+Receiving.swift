@@ -2,18 +2,29 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletPeerProtocol
+internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
+
+/// A `forward` message, with its sender.
+struct ForwardedCommand {
+    let id: UInt64
+    let consistency: PeerConsistency
+    let arguments: [[UInt8]]
+    let node: NodeNumber
+    let link: LinkID
+}
 
 /// The receiving side of forwarding.
 extension Forwarding {
     /// Returns a forwarded command at most once, and not after its sender has stopped waiting.
     @inline(__always)
     mutating func receive(
-        _ id: UInt64, _ consistency: PeerConsistency, _ forwarded: [[UInt8]], link: LinkID,
-        _ header: PeerFrameHeader, _ conditions: NodeConditions, _ replies: inout Replies,
+        _ message: ForwardedCommand, _ header: PeerFrameHeader, _ conditions: NodeConditions,
+        _ replies: inout Replies,
         _ context: inout ShardContext
     ) -> Request? {
+        let (id, consistency, link) = (message.id, message.consistency, message.link)
         let (nowNs, origin) = (context.now.monotonicNs, Request.Origin.peer(link, id: id))
         var isNew =
             consistency.sequence == 0 || received.insert(consistency.sequence, link, nowNs: nowNs)
@@ -26,7 +37,7 @@ extension Forwarding {
             replies.dropLate(origin, &context)
             return nil
         }
-        let (database, arguments) = KeyRequest.split(forwarded: forwarded)
+        let (database, arguments) = KeyRequest.split(forwarded: message.arguments)
         switch Invocation.interpret(arguments: arguments) {
         case .key(let command):
             var request = Request(
@@ -49,6 +60,11 @@ extension Forwarding {
                 return nil
             }
             request.beginByNs = consistency.beginByNs
+            if case let windowNs = UInt64(consistency.receiptWindowMs) * 1_000_000, windowNs > 0 {
+                request.receipt = Request.ReceiptTerms(
+                    sentNs: request.beginByNs - min(request.beginByNs, windowNs),
+                    epoch: header.epoch, node: message.node)
+            }
             if request.beginByNs < .max {
                 latestBeginNs = max(latestBeginNs, request.beginByNs)
             }

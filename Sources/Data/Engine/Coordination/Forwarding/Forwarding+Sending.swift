@@ -139,7 +139,7 @@ extension Forwarding {
         // Reads are numbered too: a duplicate would show what was written after it.
         lastSequence += 1
         consistency.sequence = lastSequence
-        var endsNs = nowNs
+        var (endsNs, inquest) = (nowNs, Inquest?.none)
         if request.operation.kind != .read {
             // Leaves time for a second coordinator, and caps the cost of a broken connection.
             let leftNs = deadlineNs - min(nowNs, deadlineNs)
@@ -148,11 +148,17 @@ extension Forwarding {
             let remoteNs = clocks.leastNs(node, nowNs: nowNs)
             consistency.beginByNs = remoteNs.map { $0 + portionNs } ?? 0
             if remoteNs != nil { endsNs += portionNs }
+            if requests.look(number, { $0?.mayHaveReceipt == true }),
+                Self.wantsReceipt(request, at: node, replicas, &context)
+            {
+                consistency.receiptWindowMs = UInt32(portionNs / 1_000_000) + 1
+                inquest = Inquest(replicas, coordinator: node, sentNs: nowNs)
+            }
         }
         _ = requests.update(number) { forward in
             forward.earlier = forward.last
             forward.last = .init(node: node, atNs: nowNs)
-            forward.endsNs = endsNs
+            (forward.endsNs, forward.inquest) = (endsNs, inquest)
         }
         var operation =
             request.stableSinceNs.map { forwardedRead(request, sinceNs: $0, to: node, context) }
@@ -208,9 +214,14 @@ extension Forwarding {
         _ context: inout ShardContext
     ) -> LaneID? {
         let (number, nowNs) = (responseID & ~ForwardRequest.noTouch, context.now.monotonicNs)
+        if refusal == nil, requests.look(number, { $0?.inquest?.coordinator == node }) {
+            _ = requests.update(number) { $0.inquest?.isLost = true }
+            inquire(number, &queues, &context)
+            return nil
+        }
         // A late or repeated refusal.
-        guard var forward = requests[number], forward.remove(node) != nil
-        else { return nil }
+        guard var forward = requests[number], forward.remove(node) != nil else { return nil }
+        forward.inquest = nil
         latencies.noteResponse(node, askedNs: nil, nowNs: nowNs)
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
         let command = queues[id].command
@@ -224,7 +235,9 @@ extension Forwarding {
         if !forward.isInFlight {
             // The node's clock was not known well, or this node's topology was too old.
             let mayRetry = (refusal == .late || refusal == .epoch) && !forward.wasLate
-            if refusal == .locked {
+            if refusal == .noReceipt {
+                forward.mayHaveReceipt = false
+            } else if refusal == .locked {
                 queues.extendTimeouts(
                     in: lane, by: max(context.settings.requestTimeoutMs, 100), context.now)
             } else if mayRetry {

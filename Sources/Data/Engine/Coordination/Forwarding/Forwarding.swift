@@ -25,7 +25,7 @@ struct Forwarding: Sendable {
     var hedgeTimes = DeadlineWheel(tickMs: 1)
     /// Numbers the messages, so that a receiver can ignore duplicates.
     var lastSequence: UInt64 = 0
-    var received = ReceivedForwards()
+    var received = ReceivedSequences()
     var branchHosts = BranchHosts()
     /// No received write may start after this.
     var latestBeginNs: UInt64 = 0
@@ -49,7 +49,7 @@ struct Forwarding: Sendable {
     /// Stops waiting for the request's responses. Nodes that owe one count as slow.
     mutating func stopWaiting(for id: UInt64, nowNs: UInt64) {
         let owing = requests.update(id) { request in
-            request.isLost = false
+            (request.isLost, request.inquest) = (false, nil)
             return (request.last.take(), request.earlier.take())
         }
         if let last = owing?.0 {

@@ -19,10 +19,12 @@ extension Coordination {
         case done
         case wait(Line)
         case load(ofHints: Bool)
-        case awaitOverwrite
+        case awaitWrite
         case read(CacheHandle, ReplicaSet)
         /// A `SET` has found its key locked, or any command has found a transaction on it.
         case lock(CacheHandle, ReplicaSet)
+        /// A blind write is proposed without a locking round.
+        case propose(CacheHandle, ReplicaSet)
         case forward
     }
 
@@ -73,6 +75,9 @@ extension Coordination {
         }
         let step = attempt(command, isCleared: false, Turn(), &store, &context)
         if case .done = step { return }
+        if case .propose(let handle, let replicas) = step {
+            return proposeAtOnce(command, from: nil, handle, replicas, &store, &context)
+        }
         guard hasRoom(for: command.request) else { return rejectAsFull(command.request, &context) }
         let (origin, lane) = (command.request.origin, queues.openLane(for: command.request))
         queues.clear(lane, through: queues.add(consume command, to: lane))
@@ -178,6 +183,10 @@ extension Coordination {
         case .done:
             _ = dequeue(queues.head(of: lane))
             return false
+        case .propose(let handle, let replicas):
+            proposeAtOnce(
+                dequeue(queues.head(of: lane)), from: lane, handle, replicas, &store, &context)
+            return false
         case .wait(let line):
             park(lane, in: line, &context)
             return true
@@ -187,6 +196,8 @@ extension Coordination {
             let head = queues.head(of: lane)
             if lockService.meetsTransaction(queues[head].command) {
                 lockService.queueBehindTransaction(head, &queues, &context)
+            } else if locksMajority(queues[head].command.request, replicas, context) {
+                queues[lockOf: head].need = .behindLock
             } else {
                 requireLock(for: head, &context)
             }
@@ -198,8 +209,8 @@ extension Coordination {
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .load(let ofHints):
             if isIdle, !startLoad(for: lane, ofHints: ofHints, &store, &context) { return false }
-        case .awaitOverwrite:
-            if isIdle { queues.begin(.awaitingOverwrite, on: queue) }
+        case .awaitWrite:
+            if isIdle { queues.begin(.awaitingWrite, on: queue) }
         }
         queues.park(lane, .key)
         return true

@@ -98,9 +98,8 @@ extension Coordination {
                 &context)
         case .check where waiter.deadlineNs <= context.now.monotonicNs: timeOut(waiter, &context)
         // A late write is applied, since the costly part is done.
-        case .write, .check, .cellQuery:
-            replicaService.serveLoaded(
-                waiter.work, handle, &lockService, &logs, &storeWaiters, &store, &context)
+        case .write, .check, .cellQuery, .proposal, .inquiry, .probe:
+            serveLoaded(waiter.work, handle, &store, &context)
         case .copy(let id, let node, let record, let fetches):
             // A long copy must not be lost because its read has timed out.
             if reads.rounds[id]?.isDetached != false, !store.copies.incoming.isEmpty,
@@ -184,7 +183,8 @@ extension Coordination {
         case .queue(let queue):
             if queues[queue].state == .loading(token) { interruptLanes(of: queue, &context) }
         case .supersede(let overwrite): undo(overwrite.round, isDropped: isFlush, &context)
-        case .write, .check, .cellQuery, .copy, .logged: reject(work, .epoch, &context)
+        case .write, .check, .cellQuery, .proposal, .inquiry, .probe, .copy, .logged:
+            reject(work, .epoch, &context)
         }
     }
 
@@ -199,7 +199,9 @@ extension Coordination {
         switch work {
         case .queue: fatalError("a queue's commands are rejected one by one")
         case .write(let write): context.refuse(write.id, refusal, write.link)
-        case .check(let link, let id, _, _), .cellQuery(let link, let id, _):
+        case .proposal(let proposal): context.refuse(proposal.id, refusal, proposal.link)
+        case .check(let link, let id, _, _), .cellQuery(let link, let id, _),
+            .inquiry(let link, let id, _), .probe(let link, let id):
             context.refuse(id, refusal, link)
         case .copy(let id, let node, _, _): notices.post(.copyFailed(read: id, node), &context)
         case .logged(let write): logs.finish(write, isApplied: false, &queues, &context)

@@ -3,6 +3,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletRESP
+internal import MartletRecords
 internal import MartletReplication
 
 /// Timeouts of queued commands. Each ends by its own, whatever its lane waits for.
@@ -70,7 +71,7 @@ extension Coordination {
         switch queues[queue].state {
         case .idle, .reading: return
         case .loading(let token): storeWaiters.cancel(token, &store)
-        case .awaitingOverwrite: break
+        case .awaitingWrite: break
         }
         queues.endState(of: queue)
     }
@@ -101,6 +102,8 @@ extension Coordination {
                 if isServed { for node in round.awaitedNodes { context.noteTimeout(of: node) } }
                 let shortfall = isServed ? round.quorum.shortfall : nil
                 rejectRead(command, shortfall, round.replicas, &context)
+            } else if proposals.table.contains(request.key) {
+                rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
             } else {
                 replies.rejectUnasked(command, mayHaveRun: true, &context)
             }
@@ -141,7 +144,7 @@ extension Coordination {
         }
         let isHeld =
             lockService.intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
-            || precomputations.isPrecomputing(key)
+            || precomputations.isPrecomputing(key) || isInLine(command, &context)
         guard case .peer = command.request.origin else {
             guard isHeld, command.request.consistency.timeoutMs < KeyQueues.waitMsMax else {
                 return false

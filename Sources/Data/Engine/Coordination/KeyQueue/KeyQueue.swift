@@ -1,4 +1,5 @@
 internal import MartletRecords
+internal import MartletReplication
 
 typealias QueueID = SlabID<KeyQueue>
 typealias LaneID = SlabID<KeyLane>
@@ -21,9 +22,9 @@ struct KeyQueue: Sendable {
         case loading(WaiterToken)
         /// A quorum read with this ID is in flight.
         case reading(UInt64)
-        /// Another coordinator's write has arrived during a local overwrite. Until the replicas
-        /// have responded, it is unknown which of the two values a command should see.
-        case awaitingOverwrite
+        /// The outcome of a local write is not known yet: it is a proposal, or an overwrite during
+        /// which another coordinator's write has arrived.
+        case awaitingWrite
     }
 
     var key: ObjectKey
@@ -127,4 +128,10 @@ struct LockState: Sendable {
     var wasRefused = false
     /// Whether an arbiter has failed to show its copy: see `RoundLocks.reliesOnArbiter`.
     var asksArbiterFirst = false
+    /// Whether it has shared a proposal that was too large.
+    var isAlone = false
+    /// The places that have failed its majority rounds.
+    var avoided = PlaceSet()
+    /// Until when a transaction at another replica counts as holding its key.
+    var busyUntilNs: UInt64 = 0
 }

@@ -22,18 +22,39 @@ struct StoreWaiters: Sendable {
         var fetches: UInt8 = 0
     }
 
+    struct PeerProposal: Sendable {
+        let link: LinkID
+        let id: UInt64
+        let node: NodeNumber
+        let write: ProposedWrite
+        /// How often it has waited for missing cells.
+        var fetches: UInt8 = 0
+    }
+
     enum Work: Sendable {
         /// Its commands have their own timers.
         case queue(QueueID)
         case write(PeerWrite)
         case check(LinkID, id: UInt64, fingerprint: UInt64, sinceNs: UInt64 = 0)
         case cellQuery(LinkID, id: UInt64, query: [UInt8])
+        indirect case proposal(PeerProposal)
+        indirect case inquiry(LinkID, id: UInt64, Inquiry)
+        case probe(LinkID, id: UInt64)
         /// A replica's response to a read, which waits for the cells that this replica lacks.
         case copy(read: UInt64, from: NodeNumber, record: [UInt8], fetches: UInt8)
         indirect case supersede(IncompleteOverwrite)
         indirect case logged(LoggedWrite)
 
         var isCheck: Bool { if case .check = self { true } else { false } }
+
+        /// The bytes that it holds.
+        var size: Int {
+            if case .write(let write) = self { return write.record.count }
+            if case .copy(_, _, let record, _) = self { return record.count }
+            if case .logged(let write) = self { return write.record.count }
+            if case .proposal(let proposal) = self { return proposal.write.record.count }
+            return 0
+        }
     }
 
     struct Waiter: InFlight {
@@ -138,11 +159,11 @@ struct StoreWaiters: Sendable {
     /// Resumes `work` once the cells that the entry lacks have come from `node`; false without
     /// room.
     mutating func awaitCells(
-        for work: StoreWaiters.Work, bytes: Int, of handle: CacheHandle, from node: NodeNumber,
+        for work: StoreWaiters.Work, of handle: CacheHandle, from node: NodeNumber,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         // The fetch has a timeout of its own, and no load has the number 0.
-        add(work, bytes: bytes, nowNs: context.now.monotonicNs) {
+        add(work, bytes: work.size, nowNs: context.now.monotonicNs) {
             store.awaitCells(of: handle, from: node, for: $0, &context) ? 0 : nil
         } != nil
     }

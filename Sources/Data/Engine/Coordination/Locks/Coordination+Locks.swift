@@ -13,6 +13,7 @@ struct HeldLocks: Sendable {
     let round: UInt64
     let replicas: ReplicaSet
     let places: PlaceSet
+    var isOfMajority = false
 }
 
 /// The coordinator's side of `ordered` mode.
@@ -53,7 +54,10 @@ extension Coordination {
     /// Lets a `SET` whose timer has run out go ahead without the lock. Returns whether it was one.
     mutating func waiveLock(for id: EntryID, _ context: inout ShardContext) -> Bool {
         let request = queues[id].command.request
-        guard queues[lockOf: id].need == .behindLock else { return false }
+        guard queues[lockOf: id].need == .behindLock,
+            case let replicas = context.routing.replicas(of: request.key),
+            !locksMajority(request, replicas, context)
+        else { return false }
         let waitedNs = context.now.monotonicNs - queues[id].command.arrivedNs
         if case let waitNs = context.lockWaitNs(timeoutMs: request.consistency.timeoutMs),
             waitedNs < waitNs
@@ -153,11 +157,12 @@ extension Coordination {
         where locks.places.contains(place) && place != replicas.own {
             _ = reads.latencies.noteRequest(to: replicas.nodes[place], nowNs: nowNs)
         }
+        guard !locks.isOfMajority else { return requestNextLock(of: id, &store, &context) }
         reads.deadlines.schedule(id, atNs: locks.untilNs, nowNs: nowNs)
         requestLocks(at: locks.places.subtracting(locks.deferred), of: id, &store, &context)
     }
 
-    private mutating func requestLocks(
+    mutating func requestLocks(
         at places: PlaceSet, of id: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
@@ -165,9 +170,17 @@ extension Coordination {
         let (replicas, timeoutMs) = (round.replicas, context.remainingMs(until: round.deadlineNs))
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         for place in 0..<replicas.holders where places.contains(place) {
-            let mode = LockMode(
-                isExclusive: round.locks.arbiters.contains(place), round.locks.mode.arbiters,
-                claim: round.locks.mode.claim)
+            var mode = round.locks.mode
+            if !round.locks.isOfMajority {
+                mode = LockMode(
+                    isExclusive: round.locks.arbiters.contains(place), mode.arbiters,
+                    claim: mode.claim)
+            } else if place != replicas.own {
+                let sinceNs = forwarding.clocks.leastNs(
+                    replicas.nodes[place], atNs: max(1, round.startedNs),
+                    nowNs: context.now.monotonicNs)
+                mode = LockMode(majoritySinceNs: sinceNs, claim: mode.claim)
+            }
             guard place == replicas.own else {
                 let message = PeerMessage.lock(
                     id: id, key: PeerKey(round.key), mode: mode,
@@ -198,8 +211,12 @@ extension Coordination {
         _ id: UInt64, from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        guard reads.rounds.look(id, { $0?.isAwaitingLocks ?? false }) else { return }
-        continueLocking(id, after: node, &store, &context)
+        switch reads.rounds.look(id, { $0?.isAwaitingLocks == true ? $0?.locks.isOfMajority : nil })
+        {
+        case true: continueMajority(id, after: node, &store, &context)
+        case false: continueLocking(id, after: node, &store, &context)
+        case nil: break
+        }
     }
 
     @inline(never)
@@ -360,15 +377,26 @@ extension Coordination {
             id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
         _ = store.releaseSnapshot(result.handle)
         releaseLocks(of: result, &store, &context)
+        let usesMajorities = context.usesMajorities(result.replicas)
         for lane in queues.waitingLanes(of: result.queue) {
             for entry in queues.commands(in: lane)
-            where queues[entry].command.request.claim?.mayWait == false {
+            where queues[entry].command.request.claim?.mayWait == false
+                || usesMajorities && queues[entry].command.request.stableSinceNs != nil
+            {
                 respond(to: dequeue(entry).request.origin, TransactionStep.busy, &context)
             }
             if queues[lane].commands.count == 0 {
                 queues.close(lane)
             } else {
-                queues[lockOf: queues.head(of: lane)].wasRefused = true
+                let head = queues.head(of: lane)
+                queues[lockOf: head].wasRefused = true
+                // Transactions that follow each other could refuse a read for ever.
+                if usesMajorities, !result.isLocking,
+                    queues[head].command.request.operation.kind == .read,
+                    locksMajority(queues[head].command.request, result.replicas, context)
+                {
+                    queues[lockOf: head].need = .behindTransaction
+                }
                 park(lane, in: .retry, &context)
             }
         }
@@ -379,6 +407,6 @@ extension Coordination {
 
 extension ReadRound.Result {
     var heldLocks: HeldLocks {
-        HeldLocks(round: id, replicas: replicas, places: lockedPlaces)
+        HeldLocks(round: id, replicas: replicas, places: lockedPlaces, isOfMajority: isOfMajority)
     }
 }

@@ -6,15 +6,16 @@ internal import MartletRecords
 
 /// The locks that coordinators hold or wait for at this replica.
 ///
-/// Every lock keeps this node from coordinating an unlocked `SET` of its key. Exclusive locks also
-/// exclude each other, and are granted in order of arrival. Locks live in memory and expire, since
-/// they only avoid conflicts: writes that race without them are merged.
+/// Exclusive locks exclude each other, and are granted in order of arrival. All locks of majority
+/// rounds are exclusive. They live in memory and may end at any time, since they only make
+/// coordinators take turns: a proposal without its lock is checked before it is accepted.
+///
+/// A round with an arbiter has a shared lock at each other replica, which keeps that node from
+/// coordinating an unlocked `SET`. Its locks share a key only with those that have a common
+/// arbiter, which orders them. Others are refused, since waiting for them could deadlock.
 ///
 /// A transaction's lock makes every command on its key wait, and is not dropped when it expires or
-/// its owner fails: the transaction may have committed, and is recovered first. It shares its
-/// key only with locks that have a common arbiter, which orders them. Others are refused, since
-/// waiting for them could deadlock. They meet if an arbiter has failed or returned. From feature
-/// level 4 on that holds for all locks, so that a restart of the arbiter keeps them exclusive.
+/// its owner fails: the transaction may have committed, and is recovered first.
 struct KeyLocks: Sendable {
     /// A lock belongs to a read round.
     struct Owner: Equatable, Sendable {
@@ -46,10 +47,14 @@ struct KeyLocks: Sendable {
         var isGranted = false
         /// Its round names no arbiter, since it has waited long enough for those with another.
         let isImpatient: Bool
+        let isOfMajority: Bool
+        /// When it was requested, and once it is granted, when that was.
+        var sinceNs: UInt64 = 0
 
         init(owner: Owner, mode: LockMode, expiresNs: UInt64, check: Check? = nil) {
             self.owner = owner
             isImpatient = mode.arbiters == Arbiters()
+            isOfMajority = mode.majoritySinceNs != nil
             (isExclusive, arbiters, claim) = (mode.isExclusive, mode.arbiters, mode.claim)
             self.expiresNs = expiresNs
             self.check = check
@@ -66,6 +71,7 @@ struct KeyLocks: Sendable {
             {
                 return true
             }
+            if isOfMajority || other.isOfMajority { return false }
             if injected(.ignoresOtherArbiters) { return false }
             return !arbiters.intersects(other.arbiters)
         }
@@ -108,6 +114,23 @@ struct KeyLocks: Sendable {
         locks.index(of: key).map {
             locks.values[$0].contains { $0.owner == owner && $0.isExclusive }
         } ?? false
+    }
+
+    /// Whether `owner` has the key's lock, and its recovery has not begun.
+    func isHeld(by owner: Owner, on key: ObjectKey) -> Bool {
+        contains(on: key) { $0.owner == owner && $0.isGranted && !$0.isRecovering }
+    }
+
+    @inline(__always)
+    func contains(on key: ObjectKey, where matches: (Lock) -> Bool) -> Bool {
+        count > 0 && locks.index(of: key).map { locks.values[$0].contains(where: matches) } == true
+    }
+
+    /// The keys at which a majority round waits, each with its locks.
+    var lines: [(key: ObjectKey, locks: InlineFirst<Lock>)] {
+        locks.keys.indices.lazy
+            .filter { locks.values[$0].contains { $0.isOfMajority && !$0.isGranted } }
+            .map { (locks.keys[$0], locks.values[$0]) }
     }
 
     func contains(_ owner: Owner, on key: ObjectKey) -> Bool {
@@ -191,7 +214,9 @@ struct KeyLocks: Sendable {
     /// A transaction's lease starts when it gets its lock, at the latest after `timeoutMs`.
     static func leaseEndNs(of mode: LockMode, timeoutMs: UInt32, _ now: Now) -> UInt64 {
         let ms = mode.claim.map { UInt64($0.leaseMs) + UInt64(timeoutMs) + 100 }
-        return now.monotonicNs + (ms ?? UInt64(min(timeoutMs, leaseMsMax))) * 1_000_000
+        // The lease of a majority round's lock starts when it is granted.
+        let plainMs = mode.majoritySinceNs == nil ? min(timeoutMs, leaseMsMax) : timeoutMs
+        return now.monotonicNs + (ms ?? UInt64(plainMs)) * 1_000_000
     }
 
     /// A granted lock is in another's way. It loses what its lease has allowed for waiting, which
@@ -219,8 +244,12 @@ struct KeyLocks: Sendable {
     }
 
     /// Grants the key's locks that need not wait any longer, and returns them.
-    mutating func grant(on key: ObjectKey) -> InlineFirst<Lock> {
-        locks.index(of: key).map { locks.values[$0].grant() } ?? InlineFirst()
+    mutating func grant(on key: ObjectKey, _ now: Now) -> InlineFirst<Lock> {
+        guard let index = locks.index(of: key) else { return InlineFirst() }
+        let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
+        let granted = locks.values[index].grant(nowNs: now.monotonicNs, leaseEndNs: endNs)
+        if granted.first?.isOfMajority == true { firstExpiryNs = min(firstExpiryNs, endNs) }
+        return granted
     }
 
     /// The locks that have expired. Scans the table only if one may have.
@@ -237,7 +266,8 @@ struct KeyLocks: Sendable {
 }
 
 extension InlineFirst<KeyLocks.Lock> {
-    fileprivate mutating func grant() -> InlineFirst<KeyLocks.Lock> {
+    fileprivate mutating func grant(nowNs: UInt64, leaseEndNs: UInt64) -> InlineFirst<KeyLocks.Lock>
+    {
         var (granted, isTaken) = (InlineFirst<KeyLocks.Lock>(), false)
         for index in indices {
             if injected(.sharesExclusiveLocks) { isTaken = false }
@@ -245,7 +275,10 @@ extension InlineFirst<KeyLocks.Lock> {
             invariant(
                 !mustWait || !self[index].isGranted, "an exclusive lock was granted out of turn")
             guard !mustWait, !self[index].isGranted else { continue }
-            self[index].isGranted = true
+            (self[index].isGranted, self[index].sinceNs) = (true, nowNs)
+            if self[index].isOfMajority, self[index].claim == nil {
+                self[index].expiresNs = leaseEndNs
+            }
             granted.append(self[index])
         }
         return granted

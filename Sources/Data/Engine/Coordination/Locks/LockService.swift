@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletRecords
 
@@ -21,9 +22,10 @@ struct LockService: Sendable {
 
     /// Queues a peer's request for a lock. Returns false if it was refused or is a duplicate.
     mutating func request(
-        _ id: UInt64, on key: ObjectKey, mode: LockMode, _ check: KeyLocks.Check, timeoutMs: UInt32,
-        link: LinkID, _ branches: Branches, _ queues: inout KeyQueues, _ context: inout ShardContext
+        _ request: PeerRequest, mode: LockMode, _ check: KeyLocks.Check, _ branches: Branches,
+        _ queues: inout KeyQueues, _ context: inout ShardContext
     ) -> Bool {
+        let (id, key, link, timeoutMs) = (request.id, request.key, request.link, request.timeoutMs)
         guard timeoutMs > 0 else {
             context.dropLate(id, link)
             return false
@@ -43,10 +45,15 @@ struct LockService: Sendable {
             context.refuse(id, .locked, link)
             return false
         }
+        if let sinceNs = mode.majoritySinceNs, intents.wasDropped(on: key, sinceNs: sinceNs) {
+            context.refuse(id, .locked, link)
+            return false
+        }
         var lock = KeyLocks.Lock(
             owner: KeyLocks.Owner(round: id, link: link), mode: mode,
             expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now),
             check: check)
+        lock.sinceNs = context.now.monotonicNs
         // The arbiter may have failed after the request was sent.
         lock.arbiters.removeAll { $0 != context.routing.node && !context.routing.canReach($0) }
         guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel) else {
@@ -66,10 +73,13 @@ struct LockService: Sendable {
         _ id: UInt64, on key: ObjectKey, mode: LockMode, timeoutMs: UInt32,
         _ context: inout ShardContext
     ) -> Bool {
-        let lock = KeyLocks.Lock(
+        var lock = KeyLocks.Lock(
             owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
             expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
-        guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel) else {
+        lock.sinceNs = context.now.monotonicNs
+        guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel),
+            mode.majoritySinceNs.map({ intents.wasDropped(on: key, sinceNs: $0) }) != true
+        else {
             keyLocks.trimLeases(on: key, ofAll: true, context.now)
             notices.post(.ownLockRefused(round: id), &context)
             return false
@@ -107,6 +117,31 @@ struct LockService: Sendable {
         return true
     }
 
+    /// Why a peer's digest check is refused for a transaction's sake; nil if it is served.
+    ///
+    /// - Parameter owner: the round that has sent it.
+    @inline(never)
+    mutating func refusal(
+        ofCheckBy owner: KeyLocks.Owner, on key: ObjectKey, _ context: inout ShardContext
+    ) -> PeerMessage.Refusal? {
+        let isLocking = keyLocks.contains(owner, on: key)
+        if intents.blocks(key, isOrdered: isLocking, &context) {
+            let mayWait =
+                context.routing.featureLevel >= .proposals && intents.isWorthWaiting(for: key)
+            return mayWait && isLocking ? .busy : .locked
+        }
+        if injected(.readsPassMajorityLocks) { return nil }
+        // Its coordinator may lack the lock, and would read past a write that is already decided.
+        let isClaimed = keyLocks.contains(on: key) {
+            $0.isOfMajority && $0.isGranted && !$0.isRecovering && $0.claim?.mayWrite == true
+        }
+        return !isLocking && (isClaimed || intents.wasDropped(on: key, sinceNs: 0)) ? .locked : nil
+    }
+
+    @inline(__always) var mayRefuseChecks: Bool {
+        keyLocks.claimCount > 0 || !intents.isEmpty || intents.hasDropped
+    }
+
     // MARK: Leases
 
     mutating func renewLeases(of id: TransactionID, untilNs: UInt64) {
@@ -122,13 +157,22 @@ struct LockService: Sendable {
     mutating func expire(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext)
         -> Bool
     {
-        if lock.claim == nil, keyLocks.claimsEndNs(on: key) != nil {
+        if lock.claim == nil, !lock.isOfMajority, keyLocks.claimsEndNs(on: key) != nil {
             // It waits for a transaction, and its lease starts afterwards.
             keyLocks.renew(on: key, context.now)
             return false
         }
         context.counters.lockTimeouts += 1
-        guard lock.claim != nil, lock.isGranted, !lock.isRecovering else { return true }
+        return lock.isRecovering || revoke(lock, on: key, &context)
+    }
+
+    /// Takes a lock from an owner that has failed. Returns whether it must be released now.
+    mutating func revoke(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext)
+        -> Bool
+    {
+        guard lock.claim != nil, lock.isGranted else { return true }
+        // Without the lock, this replica takes neither the transaction's intent nor its proposal.
+        if lock.isOfMajority, lock.owner.link != nil, !intents.contains(key) { return true }
         recover(lock, on: key, &context)
         return false
     }
@@ -162,7 +206,13 @@ struct LockService: Sendable {
         guard context.accepts(header, about: key) else {
             return context.refuse(number, .epoch, link)
         }
-        guard keyLocks.isHeld(by: id, on: key) else { return context.refuse(number, .locked, link) }
+        var isHeld = keyLocks.isHeld(by: id, on: key)
+        if injected(.storesIntentsWithoutLocks) { isHeld = true }
+        guard isHeld else { return context.refuse(number, .locked, link) }
+        if record.isEmpty, context.routing.featureLevel >= .proposals {
+            return context.effects.append(
+                .answer(link, .wrote(id: number, isDurable: false), after: .none))
+        }
         guard !context.isSpaceExhausted else { return context.refuse(number, .diskFull, link) }
         guard !intents.isFull else { return context.refuse(number, .overloaded, link) }
         if !record.isEmpty { intents.add(record, of: id, on: key, &context) }

@@ -5,7 +5,8 @@ internal import MartletReplication
 
 /// The locks that one read round takes on its key, by place.
 ///
-/// It locks every responsive holder, and exclusively the *arbiter*: the one with the lowest node
+/// A majority round has an exclusive lock at each of its places. Any other round
+/// locks every responsive holder, and exclusively the *arbiter*: the one with the lowest node
 /// number among the primaries. While a partition moves, the old and the new replicas each have an
 /// arbiter. Coordinators whose topologies can coexist share one of the two sets, and so an arbiter.
 /// Two arbiters are locked in the order of their numbers, which rules out deadlock.
@@ -32,7 +33,42 @@ struct RoundLocks: Sendable {
     /// round then relies on the arbiter's copy to show that write.
     private(set) var reliesOnArbiter = false
 
+    /// Whether a majority round has asked every responsive holder, and not only a majority.
+    private(set) var locksAll = false
+
+    @inline(__always) var isOfMajority: Bool { mode.majoritySinceNs != nil }
+
+    /// The places that have been asked, and have not responded.
+    var requested: PlaceSet { awaited.subtracting(deferred) }
+
     init() {}
+
+    init(ofMajorityAt places: PlaceSet, locksAll: Bool, claim: TransactionClaim?, _ now: Now) {
+        (isLocking, self.places, awaited, deferred, self.locksAll) = (
+            true, places, places, places, locksAll
+        )
+        mode = LockMode(majoritySinceNs: max(1, now.monotonicNs), claim: claim)
+    }
+
+    /// Returns false for a response that the round does not await.
+    mutating func noteGrant(at place: Int) -> Bool {
+        !deferred.contains(place) && awaited.remove(place)
+    }
+
+    /// The places that a majority round asks now.
+    mutating func takeDeferred(in replicas: ReplicaSet, _ routing: Routing) -> PlaceSet {
+        guard requested.isEmpty, var first = deferred.first else { return PlaceSet() }
+        deferred.each {
+            if routing.lockRank(of: replicas.nodes[$0])
+                < routing.lockRank(of: replicas.nodes[first])
+            {
+                first = $0
+            }
+        }
+        let due = mode.claim != nil && deferred != places ? deferred : PlaceSet(first)
+        deferred = deferred.subtracting(due)
+        return due
+    }
 
     /// - Parameter places: the holders that are expected to respond, including this node.
     init(at places: PlaceSet, of replicas: ReplicaSet) {

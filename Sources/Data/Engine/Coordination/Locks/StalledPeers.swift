@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletRecords
 internal import MartletReplication
@@ -21,6 +22,10 @@ struct StalledPeers: Sendable {
 
     /// How long a replica keeps a lock request or a probe that waits for its disk.
     static let requestTimeoutMs: UInt32 = 10_000
+    /// How long a peer may owe a response before it is probed.
+    static let silenceNs: UInt64 = 100_000_000
+    /// How long it then has to respond; in another region, more than any round trip.
+    private static let (probeNs, remoteProbeNs): (UInt64, UInt64) = (400_000_000, 1_500_000_000)
     /// In case a response is lost. Shorter than that timeout, whose refusal would end the stall.
     private static let probePeriodNs: UInt64 = 5_000_000_000
 
@@ -57,6 +62,19 @@ struct StalledPeers: Sendable {
         return nodes.contains(where: contains)
     }
 
+    /// Probes a peer that is slow to respond, unless that is being done.
+    mutating func probe(_ node: NodeNumber, about key: ObjectKey, _ context: inout ShardContext) {
+        guard context.routing.canReach(node), !peers.contains(where: { $0.node == node }) else {
+            return
+        }
+        let id = sendProbe(to: node, key, fingerprint: 0, &context)
+        let waitNs = context.routing.regions.isRemote(node) ? Self.remoteProbeNs : Self.probeNs
+        peers.append(
+            Peer(
+                node: node, key: key, request: id, dueNs: context.now.monotonicNs + waitNs,
+                isStalled: false))
+    }
+
     mutating func noteResponse(
         to request: UInt64?, from node: NodeNumber, _ context: inout ShardContext
     ) {
@@ -91,8 +109,12 @@ struct StalledPeers: Sendable {
     ) -> UInt64 {
         probeCount += 1
         let id = FlightKind.read.unusedID(probeCount)
-        let check = PeerMessage.check(
-            id: id, key: PeerKey(key), fingerprint: fingerprint, patienceMs: Self.requestTimeoutMs)
+        let check: PeerMessage =
+            context.routing.featureLevel >= .proposals
+            ? .probe(id: id, key: PeerKey(key))
+            : .check(
+                id: id, key: PeerKey(key), fingerprint: fingerprint,
+                patienceMs: Self.requestTimeoutMs)
         context.send(check, to: node, about: context.routing.replicas(of: key))
         return id
     }

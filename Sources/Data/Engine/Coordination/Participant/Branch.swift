@@ -62,6 +62,9 @@ struct Branch: Sendable {
     var isPrepared: Bool { record != nil }
     var hasWrites: Bool { staged.lastDot != nil }
 
+    /// Whether it has writes that no intent or decision protects from others.
+    var commitsByProposal: Bool { locks.isOfMajority && hasWrites && !isPrepared }
+
     /// The bytes that its writes add, for `SpaceBalance`; negative if they consume data.
     var growth: Int {
         func size(_ object: Object) -> Int {

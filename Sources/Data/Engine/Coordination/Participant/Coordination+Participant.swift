@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
@@ -40,9 +41,26 @@ extension Coordination {
                 return .read(handle, replicas)
             }
         case .commit(let record):
+            if let id = request.operation.transactionStep?.id,
+                let index = participant.branches.index(of: request.key, id),
+                participant.branches[at: index].commitsByProposal
+            {
+                propose(branchAt: index, for: command, handle, &store, &context)
+                break
+            }
+            guard request.receipt == nil else {
+                refuse(request, CoordinationError.topologyChanging, .noReceipt, &context)
+                break
+            }
+            var command = command
+            // Its intents are dropped once it is stored.
+            if locksMajority(request, replicas, context) {
+                command.request.consistency = request.consistency.withMajorities(of: replicas)
+            }
             guard
                 let write = participant.commit(
-                    request, record, handle, replicas, &lockService, &replies, &store, &context)
+                    command.request, record, handle, replicas, &lockService, &replies, &store,
+                    &context)
             else { break }
             send(
                 write.record, write.reply, for: command, isOverwrite: false, write.needs,
@@ -77,9 +95,12 @@ extension Coordination {
             if !mayCommit, branch.isPrepared, step.id.usesIntents {
                 participant.withdrawIntent(of: branch, &lockService, &context)
             }
-            // Every replica's own writes wait for the locks of a complete branch.
-            let isValidated = step.validates && !branch.isComplete
-            if isValidated {
+            // With an arbiter, every replica's own writes wait for the locks of a complete branch.
+            var isValidated = step.validates && (branch.locks.isOfMajority || !branch.isComplete)
+            if injected(.skipsLockConfirmation), branch.locks.isOfMajority { isValidated = false }
+            if isValidated, branch.locks.isOfMajority {
+                participant.confirmLocks(of: branch, for: request, &lockService, &replies, &context)
+            } else if isValidated {
                 participant.validate(branch, for: request, &replies, &store, &context)
             }
             end(branch, mayCommit: mayCommit, &store, &context)
@@ -194,7 +215,7 @@ extension Coordination {
         _ id: TransactionID, isResolved: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if isResolved { lockService.intents.removeAll(of: id, &context) }
+        if isResolved { lockService.intents.drop(id, &context) }
         wakeRetries(&context)
         logs.unlockAll(of: id, &queues, &context)
         for branch in participant.branches.all where branch.id == id {

@@ -37,7 +37,8 @@ struct Intents: Sendable {
         var count = 0
         /// When to ask the janitor.
         var dueNs: UInt64
-        /// From then on only keys with `atomicity=strict` stay blocked.
+        /// From then on it may be bypassed: see `mayBypass`. 0 once it may, and only keys with
+        /// `atomicity=strict` stay blocked.
         var blocksUntilNs: UInt64
         var wasBypassed = false
     }
@@ -47,6 +48,8 @@ struct Intents: Sendable {
     /// The write may only be waiting for the disk.
     private static let graceNs: UInt64 = 30_000_000
     private static let retryNs: UInt64 = 500_000_000
+    /// As long as a command waits for a key.
+    private static let droppedKeptNs = UInt64(KeyQueues.waitMsMax) * 1_000_000
     /// Room for two of the largest transactions.
     private static let (countMax, bytesMax) = (1 << 18, 1 << 30)
     private static let valueSizeMax = 1 << 20
@@ -59,6 +62,9 @@ struct Intents: Sendable {
     /// Looked up, or iterated in sorted order.
     private var doubts: [TransactionID: Doubt] = [:]
     private var bytes = 0
+    /// When a recovery last dropped an intent of each key. Looked up and never iterated.
+    private var droppedNs: [ObjectKey: UInt64] = [:]
+    private var lastDroppedNs: UInt64 = 0
 
     @inline(__always) var isEmpty: Bool { byKey.isEmpty }
     @inline(__always) var doubtCount: Int { doubts.count }
@@ -166,6 +172,10 @@ struct Intents: Sendable {
 
     // MARK: Resolving
 
+    func contains(_ record: [UInt8], on key: ObjectKey) -> Bool {
+        find(key) { $0.record == record } != nil
+    }
+
     /// A write has been merged.
     @inline(never)
     mutating func noteWrite(_ record: [UInt8], on key: ObjectKey, _ context: inout ShardContext) {
@@ -204,6 +214,28 @@ struct Intents: Sendable {
         }
     }
 
+    /// The transaction has been recovered. It may have committed without this replica, which then
+    /// lacks its write.
+    mutating func drop(_ id: TransactionID, _ context: inout ShardContext) {
+        for key in byKey.keys
+        where context.routing.featureLevel >= .proposals && find(key, where: { $0.id == id }) != nil
+        {
+            if droppedNs.count >= Self.countMax { droppedNs = [:] }
+            lastDroppedNs = context.now.monotonicNs
+            droppedNs[key] = lastDroppedNs
+        }
+        removeAll(of: id, &context)
+    }
+
+    @inline(__always) var hasDropped: Bool { !droppedNs.isEmpty }
+
+    /// Whether a round that began at this time may have met the other replicas before they had a
+    /// write, and meets this one after its intent has gone.
+    @inline(__always)
+    func wasDropped(on key: ObjectKey, sinceNs: UInt64) -> Bool {
+        hasDropped && droppedNs[key].map { sinceNs < $0 } == true
+    }
+
     // MARK: In doubt
 
     /// The transaction has no lock on the key any more.
@@ -219,8 +251,9 @@ struct Intents: Sendable {
         if injected(.dropsIntents) { return remove(at: (index, place), &context) }
         byKey.values[index][place].isInDoubt = true
         let nowNs = context.now.monotonicNs
+        let isOver = hasWaited && Self.mayBypass(id, &context)
         let new = Doubt(
-            dueNs: nowNs + Self.graceNs, blocksUntilNs: hasWaited ? 0 : nowNs + Self.waitNs)
+            dueNs: nowNs + Self.graceNs, blocksUntilNs: isOver ? 0 : nowNs + Self.waitNs)
         doubts[id, default: new].count += 1
     }
 
@@ -260,11 +293,22 @@ struct Intents: Sendable {
         }
     }
 
+    /// From feature level 5 on, only if a majority of the decision's primaries is gone.
+    private static func mayBypass(_ id: TransactionID, _ context: inout ShardContext) -> Bool {
+        if injected(.bypassesSlowDecisions) { return true }
+        let key = ObjectKey(TransactionDecision.key(of: id), in: .system)
+        let replicas = context.routing.replicas(of: key)
+        return !context.hasMajority(replicas)
+    }
+
     mutating func tick(_ context: inout ShardContext) {
-        guard !doubts.isEmpty else { return }
         let nowNs = context.now.monotonicNs
+        if hasDropped, nowNs >= lastDroppedNs + Self.droppedKeptNs { droppedNs = [:] }
+        guard !doubts.isEmpty else { return }
         for (id, doubt) in doubts.sorted(by: { $0.key < $1.key }) {
-            if doubt.blocksUntilNs <= nowNs { doubts[id]?.blocksUntilNs = 0 }
+            if doubt.blocksUntilNs <= nowNs {
+                doubts[id]?.blocksUntilNs = Self.mayBypass(id, &context) ? 0 : nowNs
+            }
             guard doubt.dueNs <= nowNs else { continue }
             doubts[id]?.dueNs = nowNs + Self.retryNs
             context.effects.append(.recoverTransaction(id))

@@ -23,13 +23,17 @@ struct IntentRound: InFlight {
     /// One of these must store it too, to survive the region of the others. Empty once one has.
     var minority: [NodeNumber] = []
 
-    var isStored: Bool { missing <= 0 && minority.isEmpty }
+    /// Under the locks of a majority round: the places that have stored it. It then ends as soon as
+    /// they are a majority.
+    var majority: PlaceSet?
+
+    var isStored: Bool { (majority.map(replicas.isMajority) ?? (missing <= 0)) && minority.isEmpty }
 }
 
 /// Storing a branch's record as an intent, at its coordinator and at the other replicas.
 ///
-/// A round waits for every replica that has the lock, not only for a quorum. An arbiter without the
-/// intent could grant the next lock before the others have applied the write.
+/// With an arbiter, a round waits for every replica that has the lock, not only for a quorum. An
+/// arbiter without the intent could grant the next lock before the others have applied the write.
 extension Participant {
     /// For a branch without writes, the replicas only confirm that they have its lock.
     ///
@@ -38,8 +42,7 @@ extension Participant {
         of index: Int, _ reply: Reply, for request: Request, commandCount: Int,
         _ lockService: inout LockService, _ replies: inout Replies, _ context: inout ShardContext
     ) {
-        let (id, locks) = (branches[at: index].id, branches[at: index].locks)
-        let record = branches[at: index].record ?? []
+        let (id, record) = (branches[at: index].id, branches[at: index].record ?? [])
         guard id.usesIntents, !reply.isError else {
             return replies.respond(to: request.origin, reply, &context)
         }
@@ -50,6 +53,25 @@ extension Participant {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
         if !record.isEmpty { lockService.intents.add(record, of: id, on: request.key, &context) }
+        sendIntent(of: branches[at: index], then: .array([reply]), to: request, &replies, &context)
+    }
+
+    /// Checks that a majority still has the locks of a key that the transaction has only read.
+    mutating func confirmLocks(
+        of branch: Branch, for request: Request, _ lockService: inout LockService,
+        _ replies: inout Replies, _ context: inout ShardContext
+    ) {
+        guard lockService.keyLocks.isHeld(by: branch.id, on: request.key) else {
+            return replies.respond(to: request.origin, TransactionStep.lost, &context)
+        }
+        sendIntent(of: branch, then: .integer(1), to: request, &replies, &context)
+    }
+
+    private mutating func sendIntent(
+        of branch: Branch, then reply: Reply, to request: Request, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) {
+        let (id, locks, record) = (branch.id, branch.locks, branch.record ?? [])
 
         let replicas = locks.replicas
         let places = locks.places.subtracting(context.routing.unreachedPlaces(of: replicas))
@@ -61,8 +83,9 @@ extension Participant {
         let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
         if isDurable { context.syncSoon() }
         var round = IntentRound(
-            origin: request.origin, reply: .array([reply]), replicas: replicas,
-            hold: Hold(batch: context.batches.last, isDurable: isDurable),
+            origin: request.origin, reply: reply, replicas: replicas,
+            hold: locks.isOfMajority && record.isEmpty
+                ? .none : Hold(batch: context.batches.last, isDurable: isDurable),
             patientUntilNs: context.now.monotonicNs
                 + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
             deadlineNs: context.deadlineNs(timeoutMs: bounded.timeoutMs), missing: needed - 1,
@@ -72,6 +95,7 @@ extension Participant {
         {
             round.minority = minority
         }
+        if locks.isOfMajority { round.majority = replicas.ownPlace }
         if let own = replicas.own { _ = round.awaited.remove(own) }
         let awaited = round.awaited
         guard !awaited.isEmpty else { return finish(round, &replies, &context) }
@@ -93,7 +117,8 @@ extension Participant {
             else { return false }
             if isStored, place < round.replicas.primaries { round.missing -= 1 }
             if isStored, round.minority.contains(node) { round.minority = [] }
-            return round.awaited.isEmpty
+            if isStored { round.majority?.insert(place) }
+            return round.awaited.isEmpty || round.majority != nil && round.isStored
         }
         if isOver == true, let round = intentRounds.remove(id) { finish(round, &replies, &context) }
     }

@@ -7,6 +7,11 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
+private struct SoleGrant: LockGrant {
+    let heldLocks: HeldLocks
+    let isComplete = true
+}
+
 /// Transactions on keys of which this shard is the only replica. A lock needs no round, and one
 /// RocksDB batch is an atomic commit.
 extension Participant {
@@ -30,7 +35,7 @@ extension Participant {
                 expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: 0, context.now)), on: key)
         if queues.queue(of: key) != nil { lockService.notices.post(.claimArrived(key), &context) }
         let locks = HeldLocks(round: round, replicas: replicas, places: PlaceSet(first: 1))
-        beginBranch(for: command, handle, locks, isComplete: true, &replies, &store, &context)
+        beginBranch(for: command, handle, SoleGrant(heldLocks: locks), &replies, &store, &context)
         return true
     }
 

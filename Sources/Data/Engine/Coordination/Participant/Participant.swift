@@ -9,6 +9,15 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
+/// The locks that a `begin` has got.
+protocol LockGrant {
+    var heldLocks: HeldLocks { get }
+    /// Whether every primary has shown its copy.
+    var isComplete: Bool { get }
+}
+
+extension ReadRound.Result: LockGrant {}
+
 /// The steps of a `Transaction` at the coordinator of one of its keys.
 ///
 /// `begin` is a locking round of its own, whose locks the branch keeps. `run`, `prepare` and
@@ -32,10 +41,10 @@ struct Participant: Sendable {
 
     /// A `begin` has its locks.
     mutating func beginBranch(
-        for command: PendingCommand, _ handle: CacheHandle, _ locks: HeldLocks, isComplete: Bool,
+        for command: PendingCommand, _ handle: CacheHandle, _ grant: some LockGrant,
         _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let request = command.request
+        let (request, locks, isComplete) = (command.request, grant.heldLocks, grant.isComplete)
         guard let claim = request.claim else { fatalError("the command claims nothing") }
         guard !branches.contains(request.key),
             branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context)
@@ -174,14 +183,7 @@ struct Participant: Sendable {
             guard let record = branch.record ?? ReplicaStore.record(of: branch.staged) else {
                 return nil
             }
-            let isPatch = ObjectPatch.isPatch(record)
-            var delta = Delta(head: branch.staged.entry.object, headRecord: isPatch ? nil : record)
-            if isPatch,
-                store.withObject(handle, { $0.context.includes(branch.staged.base.context) })
-            {
-                delta.change = .patch([])
-            }
-            return (delta, record, false)
+            return (store.delta(of: branch.staged, record: record, for: handle), record, false)
         }
         guard let given,
             case .delta(var delta) = store.receive(given, from: context.routing.node, for: handle)

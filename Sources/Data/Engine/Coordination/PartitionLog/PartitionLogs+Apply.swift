@@ -106,7 +106,7 @@ extension PartitionLogs {
         next.sources += untried.filter(context.routing.canReach).prefix(1)
         guard next.sources.count > write.sources.count, let node = next.sources.last,
             storeWaiters.awaitCells(
-                for: .logged(next), bytes: write.record.count, of: handle, from: node, &store,
+                for: .logged(next), of: handle, from: node, &store,
                 &context)
         else { return finish(write, isApplied: false, &queues, &context) }
     }

@@ -137,7 +137,7 @@ extension Coordination {
     mutating func fail(_ overwrite: IncompleteOverwrite, _ context: inout ShardContext) {
         let recipients = overwrite.round.recipients
         rejectForQuorum(recipients.origin, CoordinationError.notSuperseded, &context)
-        for read in recipients.reads {
+        for read in recipients.attached {
             respond(to: read.command.request.origin, CoordinationError.notSuperseded, &context)
         }
     }
@@ -149,7 +149,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) {
         if lastWrites.release(id, of: handle, &store) {
-            notices.post(.overwriteEnded(store.withEntry(handle) { $0.key }), &context)
+            notices.post(.writeEnded(store.withEntry(handle) { $0.key }), &context)
         }
         guard !lockService.keyLocks.isEmpty, case let key = store.withEntry(handle, { $0.key }),
             lockService.keyLocks.contains(key)
@@ -157,12 +157,12 @@ extension Coordination {
         notices.post(.grantLocks(key), &context)
     }
 
-    mutating func wakeAfterOverwrite(
+    mutating func wakeAfterWrite(
         of key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         // No command has waited.
         guard let queue = queues.queue(of: key) else { return }
-        let (handle, endsState) = (store.peek(key), queues[queue].state == .awaitingOverwrite)
+        let (handle, endsState) = (store.peek(key), queues[queue].state == .awaitingWrite)
         if let handle { store.pin(handle) }
         wake(queue, endsState: endsState, Turn(handle: handle), &store, &context)
         if let handle { store.unpin(handle) }
@@ -202,7 +202,7 @@ extension Coordination {
                 round.regionQuorum == nil, !command.request.needsConfirmation(in: round.replicas),
                 round.quorum.isLikeRead(r: bounded.r, pr: bounded.pr)
             else { return false }
-            round.recipients.reads.append((command, reply))
+            round.recipients.attached.append(.init(command: command, reply: reply))
             return true
         }
         guard isAttached == true else { return false }

@@ -33,11 +33,28 @@ extension Coordination {
             logs.all.isEmpty
             ? nil : logs.consistency(ofLogged: queues[head].command.request, &context)
         let consistency = logged ?? queues[head].command.request.consistency
-        let bounded = consistency.bounded(by: replicas.primaries)
+        var (bounded, locks) = (consistency.bounded(by: replicas.primaries), RoundLocks())
+        let needsLock = logged == nil && queues[head].command.needsLock(replicas)
+        if needsLock, locksMajority(queues[head].command.request, replicas, context) {
+            guard
+                let planned = planMajority(
+                    for: queues[head].command.request, replicas,
+                    avoiding: queues[lockOf: head].avoided, context)
+            else {
+                rejectWithoutMajority(dequeue(head), replicas, &context)
+                return false
+            }
+            let quorum =
+                replicas.isMajority(planned.places)
+                ? consistency.withMajorities(of: replicas) : consistency.withoutReadQuorum
+            (bounded, locks) = (quorum.bounded(by: replicas.primaries), planned)
+        }
         let (isUnknown, fingerprint) = store.withObject(handle) { ($0.isUnknown, $0.fingerprint) }
         var (quorum, order) = planRead(for: head, bounded, isUnknown: isUnknown, replicas, &context)
-        var locks = RoundLocks()
-        if logged == nil, queues[head].command.needsLock(replicas) {
+        if locks.isOfMajority {
+            locks.places.each { if $0 < replicas.primaries { _ = quorum.askAlso($0) } }
+            quorum.hold()
+        } else if needsLock {
             locks = planLocks(for: queues[head].command, replicas, &quorum, &context)
         }
         var (asked, next) = (PlaceSet(), quorum.advance())
@@ -68,8 +85,11 @@ extension Coordination {
             : queues.assignRead(on: queue, consistency, isLocking: locks.isLocking, replicas)
         // It is also the lease of the locks.
         if !locks.places.isEmpty {
+            let isGlobal = locks.isOfMajority && context.isGlobal(key)
             deadlineNs = max(
-                deadlineNs, context.deadlineNs(timeoutMs: context.settings.requestTimeoutMs))
+                deadlineNs,
+                context.deadlineNs(
+                    timeoutMs: isGlobal ? Self.globalRoundMs : context.settings.requestTimeoutMs))
         }
         invariant(queues.isServed(head), "a read does not serve the command that started it")
         var sinceNs = queues[head].command.request.stableSinceNs ?? 0
@@ -141,6 +161,19 @@ extension Coordination {
         )
     }
 
+    @inline(never)
+    private mutating func rejectWithoutMajority(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) {
+        let required = max(replicas.primaries / 2 + 1, 2)
+        let peers = context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(
+            command.lock.avoided)
+        let error = CoordinationError.unreachable(
+            min(1 + peers.count(below: replicas.primaries), required - 1), of: required,
+            arePrimaries: false)
+        rejectForQuorum(command.request.origin, error, &context)
+    }
+
     private static func unreachable(
         _ bounded: Consistency, _ order: PlaceList, _ replicas: ReplicaSet
     ) -> Reply {
@@ -158,7 +191,10 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if case .failed = response {
-            if context.routing.canReach(node) { noteMissingCopy(of: node, in: id) }
+            let isReachable = context.routing.canReach(node)
+            guard !restartMajority(id, failedAt: node, isUnfit: isReachable, &store, &context)
+            else { return }
+            if isReachable { noteMissingCopy(of: node, in: id) }
             addFallbacks(to: id, &context)
         }
         // A late response.
@@ -196,21 +232,40 @@ extension Coordination {
         let isLogged = !logs.reads.isEmpty && logs.finishLoggedRead(result, &context)
         let isUsable =
             !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
+            && mayUseLocks(of: result)
             && (lockService.intents.isEmpty
                 || !lockService.hasMissedIntent(result, &queues, &store, &context))
-        if isUsable, isReplicated {
+        if isUsable, isReplicated, !result.isOfMajority || result.hasMajority {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }
         }
-        var (hasWritten, lastWrite) = (!isReplicated, UInt64(0))
-        forEachServedLane(of: result.queue) { this, lane in
-            if isUsable {
-                this.runRest(of: lane, result, &hasWritten, &lastWrite, &store, &context)
+        var (hasWritten, lastWrite, isProposed) = (!isReplicated, UInt64(0), false)
+        if result.isOfMajority {
+            isProposed =
+                isUsable && runUnderMajority(result, isReplicated: isReplicated, &store, &context)
+            unassignLanes(of: result.queue)
+        } else {
+            forEachServedLane(of: result.queue) { this, lane in
+                if isUsable {
+                    this.runRest(of: lane, result, &hasWritten, &lastWrite, &store, &context)
+                }
+                if case .read = this.queues[lane].wait { this.queues.unassignRead(from: lane) }
             }
-            if case .read = this.queues[lane].wait { this.queues.unassignRead(from: lane) }
         }
-        releaseLocks(of: result, &store, &context)
+        if !isProposed { releaseLocks(of: result, &store, &context) }
         wake(result.queue, Turn(handle: result.handle), &store, &context)
         store.unpin(result.handle)
+    }
+
+    /// Whether no other write of this node's replica can come between the round and its own.
+    @inline(__always)
+    private mutating func mayUseLocks(of result: ReadRound.Result) -> Bool {
+        guard result.isLocking else { return true }
+        let key = queues[result.queue].key
+        guard !proposals.table.contains(key) else { return false }
+        if injected(.proposesWithoutOwnLock) { return !participant.branches.contains(key) }
+        return !result.isOfMajority
+            || lockService.keyLocks.isHeld(by: .init(round: result.id, link: nil), on: key)
+                && !participant.branches.contains(key)
     }
 
     /// Closes the lanes that `body` empties.
@@ -250,6 +305,7 @@ extension Coordination {
             }
             var shown = result.shown
             if queues[id].command.request.kind == .watch {
+                guard !result.isOfMajority else { return }
                 // A watched key's version must include what the lock's last holder has written.
                 shown = nil
                 keepLocks(of: result, on: queues[result.queue].key)
@@ -272,10 +328,16 @@ extension Coordination {
             if postponeIfHeavy(id, handle, &store, &context) { return }
             let command = queues[id].command
             let request = command.request
+            // Its write must be a proposal, or wait for one.
+            if request.operation.kind != .read,
+                locksMajority(request, result.replicas, context)
+                    || proposals.table.contains(request.key)
+            {
+                break
+            }
             if request.kind == .begin {
                 participant.beginBranch(
-                    for: dequeue(id), handle, result.heldLocks, isComplete: result.isComplete,
-                    &replies, &store, &context)
+                    for: dequeue(id), handle, result, &replies, &store, &context)
                 continue
             }
             if request.kind == .watch, command.needsLock(result.replicas) { break }
@@ -321,7 +383,7 @@ extension Coordination {
 
     /// Moves a served command's lane to the next pass if this one has no room for the command.
     @inline(__always)
-    private mutating func postponeIfHeavy(
+    mutating func postponeIfHeavy(
         _ id: EntryID, _ handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {

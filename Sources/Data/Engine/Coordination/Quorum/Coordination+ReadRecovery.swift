@@ -106,7 +106,7 @@ extension Coordination {
                 read: id, from: node, record: record, fetches: fetches + 1)
             if fetches < ReplicaStore.fetchesMax,
                 storeWaiters.awaitCells(
-                    for: work, bytes: record.count, of: round.handle, from: node, &store, &context)
+                    for: work, of: round.handle, from: node, &store, &context)
             {
                 return
             }
@@ -194,7 +194,10 @@ extension Coordination {
                 ready += 1
             }
         }
-        return !isAnyFar || ready >= request.consistency.bounded(by: replicas.primaries).w
+        let consistency =
+            round.locks.isOfMajority
+            ? request.consistency.withMajorities(of: replicas) : request.consistency
+        return !isAnyFar || ready >= consistency.bounded(by: replicas.primaries).w
     }
 
     /// Repairs a replica that has responded after the merge.
@@ -239,6 +242,10 @@ extension Coordination {
     ) {
         let (round, nowNs) = (readRound(id), context.now.monotonicNs)
         guard nowNs < round.deadlineNs else {
+            // The commands that have time left try again.
+            if round.isAwaitingLocks, round.locks.isOfMajority {
+                return failRead(id, nil, &store, &context)
+            }
             // Its commands have timers of their own, which a renewed lease has extended.
             if round.isAwaitingLocks,
                 lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
@@ -253,7 +260,7 @@ extension Coordination {
             if round.isDetached { return reads.discard(id, nowNs: nowNs) }
             return failRead(id, round.quorum.shortfall, &store, &context)
         }
-        if !isSlow, round.isAwaitingLocks {
+        if !isSlow, round.isAwaitingLocks, !round.locks.isOfMajority {
             var dueNs = nowNs < round.locks.untilNs ? round.locks.untilNs : .max
             // A replica that waits for a transaction has not stalled.
             if dueNs == .max,
@@ -327,7 +334,11 @@ extension Coordination {
         _ command: PendingCommand, _ shortfall: ReadQuorum.Shortfall?, _ replicas: ReplicaSet,
         _ context: inout ShardContext
     ) {
-        let bounded = command.request.consistency.bounded(by: replicas.primaries)
+        var consistency = command.request.consistency
+        if command.needsLock(replicas), locksMajority(command.request, replicas, context) {
+            consistency = consistency.withMajorities(of: replicas)
+        }
+        let bounded = consistency.bounded(by: replicas.primaries)
         let shortfall =
             shortfall
             ?? ReadQuorum.Shortfall(
@@ -341,7 +352,8 @@ extension Coordination {
             : CoordinationError.noQuorum(
                 shortfall.answered, of: shortfall.required, arePrimaries: arePrimaries,
                 ns: context.now.monotonicNs - command.arrivedNs,
-                mayHaveRun: command.request.operation.kind != .read)
+                mayHaveRun: command.request.operation.kind != .read
+                    && !context.usesMajorities(replicas))
         rejectForQuorum(command.request.origin, reply, &context)
     }
 

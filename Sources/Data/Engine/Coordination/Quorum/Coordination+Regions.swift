@@ -192,9 +192,9 @@ extension Coordination {
             endWait(id, &context)
             return false
         }
-        invariant(recipients.reads.isEmpty, "a read waits for other regions")
+
         remoteWrites.update(id) { $0.wait?.recipients = recipients }
-        remoteWrites.commandCount += 1
+        remoteWrites.commandCount += 1 + recipients.attached.count
         reviewWait(id, &context)
         return true
     }
@@ -212,13 +212,13 @@ extension Coordination {
             return
         }
         endWait(id, &context)
-        remoteWrites.commandCount -= 1
+        remoteWrites.commandCount -= 1 + recipients.attached.count
         guard let missing else { return acknowledge(recipients, &context) }
         if let subject = wait.failureSubject {
             replies.failedWrites.noteFailure(of: subject, nowNs: context.now.monotonicNs)
         }
         let error = CoordinationError.noRegionQuorum(missing, wait.outcome)
-        rejectForQuorum(recipients.origin, error, &context)
+        for origin in recipients.origins { rejectForQuorum(origin, error, &context) }
     }
 
     /// Times out waits, and turns the oldest writes into hints if they cannot be acknowledged.
@@ -251,8 +251,10 @@ extension Coordination {
     mutating func interruptRemoteWrites(_ change: Routing.Change, _ context: inout ShardContext) {
         for (id, entry) in remoteWrites.all where change.concerns(entry.replicas) {
             if let recipients = entry.wait?.recipients {
-                remoteWrites.commandCount -= 1
-                respond(to: recipients.origin, CoordinationError.abandoned, &context)
+                remoteWrites.commandCount -= 1 + recipients.attached.count
+                for origin in recipients.origins {
+                    respond(to: origin, CoordinationError.abandoned, &context)
+                }
             }
             if change.isFlush {
                 remoteWrites.update(id) { ($0.wait, $0.pending) = (nil, []) }

@@ -19,6 +19,9 @@ extension Coordination {
         _ handle: CacheHandle, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        guard command.request.receipt == nil else {
+            return refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
+        }
         let unreached = context.routing.unreachedPlaces(of: replicas)
         let needs = WriteNeeds(mutation, of: command.request.operation)
         let size = needs.isPartial ? store.withObject(handle) { $0.payloadSize } : 0
@@ -80,29 +83,16 @@ extension Coordination {
             isOverwrite && replicas.isHeldHere
             && !command.hasSeenAll(replicas, unreached)
         if injected(.ignoresUncovered) { wantsReports = false }
-        var succession = replicas.succession { command.request.writeRequirement(among: $0) }
-        if injected(.countsOverUnion) { succession = nil }
-        if injected(.writesToFormerOnly) { succession?.ignoreNewReplicas() }
+        let recipients = WriteRound.Recipients(
+            origin: command.request.origin, reply: reply, arrivedNs: command.arrivedNs,
+            handle: wantsReports && 2 * bounded.w > replicas.primaries ? handle : nil)
         var round = WriteRound(
-            quorum: WriteQuorum(
-                primaries: replicas.holders,
-                requirement: command.request.writeRequirement(among: replicas.primaries), succession
-            ), replicas: replicas,
-            recipients: WriteRound.Recipients(
-                origin: command.request.origin, reply: reply, arrivedNs: command.arrivedNs,
-                handle: wantsReports && 2 * bounded.w > replicas.primaries ? handle : nil),
-            key: command.request.key, record: record,
-            deadlineNs: context.atLeastATick(command.deadlineNs), wantsReports: wantsReports,
-            order: context.counters.writes,
-            replay: WriteRound.Replay(command, beside: writes.bytes),
-            whole: ObjectPatch.isPatch(record) ? store.snapshotForHint(handle, context) : nil
+            record, for: command, recipients, replicas, untilNs: command.deadlineNs, context)
+        (round.wantsReports, round.replay) = (
+            wantsReports, WriteRound.Replay(command, beside: writes.bytes)
         )
-        round.regionQuorum = command.request.regionQuorum(in: replicas)
-        round.isPartial = needs.isPartial || needs.consumes
-        round.fitsHint = WriteOutlook.fitsHint(needs, size: size, context)
-        round.usesReserve =
-            !context.fullPeers.isEmpty
-            && WriteOutlook(command.request, needs, size: size, replicas, &context).usesReserve
+        if ObjectPatch.isPatch(record) { round.whole = store.snapshotForHint(handle, context) }
+        round.describe(needs, size: size, command.request, &context)
         replicate(consume round, of: handle, unreached, &store, &context)
     }
 
@@ -161,6 +151,10 @@ extension Coordination {
         _ id: UInt64, by node: NodeNumber, isDurable: Bool, hasReported: Bool = false,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        if let index = proposalIndex(of: id) {
+            return noteAcceptance(
+                ofProposalAt: index, by: node, isDurable: isDurable, &store, &context)
+        }
         if !remoteWrites.isEmpty, noteInRegions(id, isStored: true, by: node, &context) { return }
         let isPlain = !hasReported && node != context.routing.node
         let hasFallbacks = writes.rounds.look(id) { $0?.fallbacks.isEmpty == false }
@@ -198,7 +192,7 @@ extension Coordination {
         }
     }
 
-    /// Replies to the write and its attached reads. The round stays while replicas are pending.
+    /// Replies to the write and its attached commands. The round stays while replicas are pending.
     ///
     /// - Parameter outcome: `.none` if a second round replies instead.
     mutating func answer(
@@ -206,11 +200,11 @@ extension Coordination {
         _ context: inout ShardContext
     ) {
         let taken = writes.rounds.update(id) { round in
-            defer { round.recipients.reads = [] }
+            defer { round.recipients.attached = [] }
             return (round.recipients, round.quorum.isSettled)
         }
         guard let (recipients, isSettled) = taken else { fatalError("the write has ended") }
-        writes.commandCount -= 1 + recipients.reads.count
+        writes.commandCount -= 1 + recipients.attached.count
         var outcome = outcome
         if injected(.acknowledgesAtDeadline), case .reject = outcome { outcome = .acknowledge }
         if !remoteWrites.isEmpty,
@@ -242,17 +236,13 @@ extension Coordination {
     mutating func acknowledge(_ recipients: WriteRound.Recipients, _ context: inout ShardContext) {
         respond(to: recipients.origin, recipients.reply, &context)
         if case .probe = recipients.origin { wakeRetries(&context) }
-        for read in recipients.reads {
-            respond(to: read.command.request.origin, read.reply, &context)
+        for one in recipients.attached {
+            respond(to: one.command.request.origin, one.reply, &context)
         }
     }
 }
 
 // MARK: Injected bugs
-
-extension WriteQuorum.Succession {
-    fileprivate mutating func ignoreNewReplicas() { absentFromOther = absent }
-}
 
 extension Coordination {
     mutating func fakeAck(

@@ -11,6 +11,25 @@ internal import MartletReplication
 
 /// Writes whose replicas fail: sloppy quorums, hints, timeouts and topology changes.
 extension Coordination {
+    /// - Parameter refusal: nil if the connection broke.
+    mutating func noteFailure(
+        ofWrite id: UInt64, at node: NodeNumber, _ refusal: PeerMessage.Refusal?,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        if let index = proposalIndex(of: id) {
+            return noteFailure(ofProposalAt: index, at: node, refusal, &store, &context)
+        }
+        if refusal != nil, let round = writes.rounds[id], round.lockRound != 0, round.awaits(node) {
+            context.send(
+                .unlock(round.lockRound, PeerKey(round.key)), to: node, about: round.replicas)
+        }
+        // The proposal has been chosen without it.
+        if refusal?.isContention == true || refusal == .fenced {
+            return sendAsOrdinaryWrite(id, to: node, &context)
+        }
+        failWrite(id, at: node, isNoReplica: refusal == .notReplica, &store, &context)
+    }
+
     /// - Parameter isNoReplica: the node says that it does not hold the key.
     mutating func failWrite(
         _ id: UInt64, at node: NodeNumber, isNoReplica: Bool = false, _ store: inout ReplicaStore,
@@ -113,6 +132,9 @@ extension Coordination {
         guard let round = writes.rounds[id] else { fatalError("the write has ended") }
         let nowNs = context.now.monotonicNs
         if nowNs >= round.deadlineNs {
+            if let index = proposalIndex(of: id) {
+                return abandon(proposals.table.remove(at: index), &store, &context)
+            }
             keepHints(of: round, hasTimedOut: true, &context)
             return updateWrite(id, &store, &context) { $0.quorum.apply(.deadlinePassed) }
         }
@@ -127,7 +149,7 @@ extension Coordination {
         _ recipients: WriteRound.Recipients, _ shortfall: WriteQuorum.Shortfall,
         _ context: inout ShardContext
     ) {
-        let reads = recipients.reads.map(\.command).map {
+        let reads = recipients.attached.map(\.command).map {
             ($0.request.origin, $0.arrivedNs, $0.request.operation.kind != .read)
         }
         for (origin, arrivedNs, mayHaveRun) in [(recipients.origin, recipients.arrivedNs, true)]
@@ -150,6 +172,11 @@ extension Coordination {
         var unanswered: [WriteRound] = []
         for id in writes.rounds.ids
         where writes.rounds.look(id, { $0.map { change.concerns($0.replicas) } ?? false }) {
+            if let index = proposalIndex(of: id) {
+                interrupt(
+                    proposals.table.remove(at: index), isFlush: change.isFlush, &store, &context)
+                continue
+            }
             let round = writes.remove(id)
             if !change.isFlush { backlog.items.append(.interrupted(round)) }
             guard !round.isAnswered else {
@@ -167,10 +194,35 @@ extension Coordination {
         }
     }
 
+    private mutating func interrupt(
+        _ proposal: Proposal, isFlush: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let round = writes.remove(proposal.id)
+        writes.commandCount -= round.commandCount
+
+        if isFlush {
+            end(proposal, mayBeMerged: true, &store, &context)
+        } else {
+            drop(proposal, isStored: false, &store, &context)
+        }
+        undo(round, isDropped: isFlush, &context)
+    }
+
     /// A write that a flush has dropped everywhere runs again; any other has an unknown outcome.
     /// The attached reads run again in both cases.
     mutating func undo(_ round: WriteRound, isDropped: Bool, _ context: inout ShardContext) {
-        undone += round.recipients.reads.map(\.command)
+        for one in round.recipients.attached {
+            guard !one.writes || isDropped && round.replay != nil else {
+                respond(to: one.command.request.origin, CoordinationError.abandoned, &context)
+                continue
+            }
+            if one.writes {
+                replies.unansweredChanges[one.command.request.origin] = nil
+                replies.repeated.insert(one.command.request.origin)
+            }
+            undone.append(one.command)
+        }
         guard isDropped, let command = round.command else {
             return respond(to: round.recipients.origin, CoordinationError.abandoned, &context)
         }

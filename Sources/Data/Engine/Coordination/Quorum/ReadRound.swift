@@ -42,12 +42,18 @@ struct ReadRound: InFlight {
         let isStale: Bool
         let isLocking: Bool
         let lockedPlaces: PlaceSet
+        /// See `RoundLocks`.
+        let isOfMajority: Bool
+        let locksAll: Bool
         /// Whether every primary has shown its copy.
         let isComplete: Bool
         /// See `ReadRound.sinceNs`.
         let sinceNs: UInt64
         /// Whether every response was `same`.
         let isUnanimous: Bool
+
+        /// False for the round of a blind write that has locked one replica fewer.
+        var hasMajority: Bool { replicas.isMajority(lockedPlaces) }
     }
 
     /// A read repair is hedged after this long: an fsync on a slow disk, and a margin.

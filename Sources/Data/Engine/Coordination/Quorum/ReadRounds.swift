@@ -49,6 +49,7 @@ struct ReadRounds: Sendable {
                 shown: round.merged, showsCurrent: round.locks.followsTransaction,
                 hasPrimary: round.hasPrimary, isStale: round.isStale,
                 isLocking: round.locks.isLocking, lockedPlaces: round.locks.places,
+                isOfMajority: round.locks.isOfMajority, locksAll: round.locks.locksAll,
                 isComplete: round.locks.isLocking
                     && (0..<round.replicas.primaries).allSatisfy(round.quorum.isCounted),
                 sinceNs: round.sinceNs, isUnanimous: round.differing.isEmpty)

@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
@@ -14,112 +15,128 @@ enum HintRequest: InFlight {
     case fallback(load: UInt64)
 }
 
+/// What all requests of other coordinators about a key have in common.
+struct PeerRequest: Sendable {
+    let id: UInt64
+    let key: ObjectKey
+    let link: LinkID
+    let header: PeerFrameHeader
+    var timeoutMs = PeerMessage.unlimitedPatienceMs
+}
+
 /// Requests of other coordinators.
 extension ReplicaService {
-    /// Serves a write or a check, after loading the object if need be.
+    /// Returns the entry on which a request is served now. Otherwise it has been refused, is served
+    /// from hints, or waits for its load.
     @inline(__always)
-    mutating func serve(
-        _ event: StoreWaiters.Work, id: UInt64, _ key: ObjectKey, _ header: PeerFrameHeader,
-        _ timeoutMs: UInt32, link: LinkID, _ lockService: inout LockService,
-        _ logs: inout PartitionLogs, _ storeWaiters: inout StoreWaiters,
+    mutating func find(
+        for work: StoreWaiters.Work, _ request: PeerRequest, _ storeWaiters: inout StoreWaiters,
         _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
+    ) -> CacheHandle? {
+        let (id, key, link) = (request.id, request.key, request.link)
+        guard isServed(work, request, &store, &context) else { return nil }
+        if let handle = store.find(key, &context) { return handle }
+        guard request.timeoutMs > 0 else {
+            context.dropLate(id, link)
+            return nil
+        }
+        let deadlineNs = context.deadlineNs(timeoutMs: request.timeoutMs)
+        let token = storeWaiters.add(
+            work, bytes: work.size, deadlineNs: deadlineNs, nowNs: context.now.monotonicNs
+        ) { store.load(key, for: $0, from: .peer(link), &context) }
+        if token == nil { context.refuse(id, .overloaded, link) }
+        return nil
+    }
+
+    /// Whether this node's stored copy serves the request.
+    @inline(__always)
+    private mutating func isServed(
+        _ work: StoreWaiters.Work, _ request: PeerRequest, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        let (id, key, link, header) = (request.id, request.key, request.link, request.header)
         var isAccepted = context.accepts(header, about: key)
         if injected(.fencesByNode), header.epoch < context.routing.epoch { isAccepted = false }
-        guard isAccepted else { return context.refuse(id, .epoch, link) }
+        guard isAccepted else {
+            context.refuse(id, .epoch, link)
+            return false
+        }
         let replicas = context.routing.allReplicas(of: key)
         // A node that is no primary answers from hints, unless the sender's topology makes it one.
         let isCopy =
             replicas.isHeldHere || replicas.isCompanionLeaving
             || header.epoch > context.routing.epoch
-        guard replicas.isStoredHere && (isCopy || !event.isCheck) else {
-            guard case .check(_, _, let fingerprint, _) = event,
-                BackgroundRequestKind(of: id) == nil
-            else { return context.refuse(id, .notReplica, link) }
-            return store.hints.carryOut(
-                .read(token(for: .check(link, id: id, fingerprint: fingerprint))), key, &context)
+        guard replicas.isStoredHere && (isCopy || !work.isCheck) else {
+            if case .check(_, _, let fingerprint, _) = work, BackgroundRequestKind(of: id) == nil {
+                store.hints.carryOut(
+                    .read(token(for: .check(link, id: id, fingerprint: fingerprint))), key, &context
+                )
+            } else {
+                context.refuse(id, .notReplica, link)
+            }
+            return false
         }
-        if replicas.isUnverified, event.isCheck,
+        guard replicas.isUnverified, work.isCheck,
             let refusal = Self.refusal(ofCheck: id, replicas, &context)
-        {
-            return context.refuse(id, refusal, link)
-        }
-        if let handle = store.find(key, &context) {
-            return serveLoaded(event, handle, &lockService, &logs, &storeWaiters, &store, &context)
-        }
-        guard timeoutMs > 0 else { return context.dropLate(id, link) }
-        let deadlineNs = context.deadlineNs(timeoutMs: timeoutMs)
-        let bytes = if case .write(let write) = event { write.record.count } else { 0 }
-        let token = storeWaiters.add(
-            event, bytes: bytes, deadlineNs: deadlineNs, nowNs: context.now.monotonicNs
-        ) { store.load(key, for: $0, from: .peer(link), &context) }
-        if token == nil { context.refuse(id, .overloaded, link) }
+        else { return true }
+        context.refuse(id, refusal, link)
+        return false
     }
-
-    /// Serves a write or a check whose object is in memory.
+    /// Merges a write or a read repair, after fetching the cells that it builds on if need be.
     @inline(__always)
-    mutating func serveLoaded(
-        _ work: StoreWaiters.Work, _ handle: CacheHandle, _ lockService: inout LockService,
-        _ logs: inout PartitionLogs, _ storeWaiters: inout StoreWaiters,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+    static func serve(
+        _ write: StoreWaiters.PeerWrite, _ handle: CacheHandle, _ intents: inout Intents,
+        _ storeWaiters: inout StoreWaiters, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
-        context.pacer.notePeerRequest()
-        switch work {
-        case .write(var write):
-            let refusals = context.counters.refusals
-            guard !Self.take(write, handle: handle, &store, &context) else {
-                if context.counters.refusals != refusals, ObjectPatch.isPatch(write.record) {
-                    Self.noteMissed(write, handle, &store, context)
-                }
-                // Coordinators do not count on a replica below its disk floor.
-                if !lockService.intents.isEmpty,
-                    context.counters.refusals == refusals || context.isSpaceLow
-                {
-                    lockService.intents.noteWrite(
-                        write.record, on: store.withEntry(handle) { $0.key }, &context)
-                }
-                return
-            }
-            write.fetches += 1
-            let isWaiting =
-                write.fetches <= ReplicaStore.fetchesMax
-                && storeWaiters.awaitCells(
-                    for: .write(write), bytes: write.record.count, of: handle, from: write.node,
-                    &store, &context)
-            guard !isWaiting else { return }
-            Self.noteMissed(write, handle, &store, context)
-            context.refuse(write.id, .overloaded, write.link)
-        case .cellQuery(let link, let id, let query):
-            Self.sendCells(query, id, handle: handle, link: link, &store, &context)
-        case .check(let link, let id, let fingerprint, let sinceNs):
-            // Such a check names the time of an expiry, which a write in the log may have averted.
-            if BackgroundRequestKind(of: id) == .expiry,
-                logs.hasUnappliedWrite(
-                    of: store.withEntry(handle) { $0.key }, beforeMs: fingerprint)
-            {
-                return context.refuse(id, .overloaded, link)
-            }
-            if !lockService.intents.isEmpty, BackgroundRequestKind(of: id) == nil,
-                case let key = store.withEntry(handle, { $0.key }),
-                lockService.intents.blocks(
-                    key,
-                    isOrdered: lockService.keyLocks.contains(.init(round: id, link: link), on: key),
-                    &context)
-            {
-                return context.refuse(id, .locked, link)
-            }
-            if store.hasLaggingKeys, case let key = store.withEntry(handle, { $0.key }),
-                lockService.keyLocks.isExclusive(.init(round: id, link: link), on: key),
-                Self.withholdsCopy(of: key, &store, &context)
-            {
-                return context.refuse(id, .unreadable, link)
-            }
-            Self.compare(
-                fingerprint, sinceNs: sinceNs, id, handle: handle, link: link, &store, &context)
-        case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
+        var write = write
+        // An intent that counts towards a majority has reserved the space of its write.
+        let keepsIntents = context.routing.featureLevel >= .proposals
+        if context.isSpaceLow, keepsIntents,
+            intents.contains(write.record, on: store.withEntry(handle) { $0.key })
+        {
+            write.usesReserve = true
         }
+        let refusals = context.counters.refusals
+        guard !take(write, handle: handle, &store, &context) else {
+            let isMerged = context.counters.refusals == refusals
+            if !isMerged, ObjectPatch.isPatch(write.record) {
+                noteMissed(write, handle, &store, context)
+            }
+            // Rounds with an arbiter do not count on a replica below its disk floor.
+            if !intents.isEmpty, isMerged || context.isSpaceLow && !keepsIntents {
+                intents.noteWrite(write.record, on: store.withEntry(handle) { $0.key }, &context)
+            }
+            return
+        }
+        write.fetches += 1
+        let isWaiting =
+            write.fetches <= ReplicaStore.fetchesMax
+            && storeWaiters.awaitCells(
+                for: .write(write), of: handle, from: write.node, &store, &context)
+        guard !isWaiting else { return }
+        noteMissed(write, handle, &store, context)
+        context.refuse(write.id, .overloaded, write.link)
     }
 
+    /// Why a digest check is refused although its object is in memory; nil if it is served.
+    @inline(__always)
+    static func refusal(
+        ofCheckBy owner: KeyLocks.Owner, _ handle: CacheHandle, _ lockService: inout LockService,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> PeerMessage.Refusal? {
+        if lockService.mayRefuseChecks, BackgroundRequestKind(of: owner.round) == nil,
+            let refusal = lockService.refusal(
+                ofCheckBy: owner, on: store.withEntry(handle) { $0.key }, &context)
+        {
+            return refusal
+        }
+        guard store.hasLaggingKeys, case let key = store.withEntry(handle, { $0.key }),
+            lockService.keyLocks.isExclusive(owner, on: key),
+            withholdsCopy(of: key, &store, &context)
+        else { return nil }
+        return .unreadable
+    }
     @inline(never)
     private static func noteMissed(
         _ write: StoreWaiters.PeerWrite, _ handle: CacheHandle, _ store: inout ReplicaStore,
@@ -129,7 +146,7 @@ extension ReplicaService {
         store.noteLag(behind: CellSource(key: key, node: write.node), context)
     }
 
-    /// Whether an arbiter grants its lock without showing its copy, which the round would rely on
+    /// Whether a replica grants its exclusive lock without showing its copy, which the round needs
     /// for the previous holder's write. If the others are no majority, that write needed this
     /// replica, and so does the round.
     @inline(never)
@@ -149,11 +166,11 @@ extension ReplicaService {
     }
 
     mutating func keepHint(
-        _ id: UInt64, _ record: [UInt8], of key: ObjectKey, for target: NodeNumber,
-        wantsDurability: Bool, link: LinkID, _ header: PeerFrameHeader, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ request: PeerRequest, _ record: [UInt8], for target: NodeNumber, wantsDurability: Bool,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        guard context.accepts(header, about: key) else {
+        let (id, key, link) = (request.id, request.key, request.link)
+        guard context.accepts(request.header, about: key) else {
             return context.refuse(id, .epoch, link)
         }
         guard target != context.routing.node,

@@ -18,17 +18,9 @@ struct ReplicaService: Sendable {
         _ write: StoreWaiters.PeerWrite, handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        let precomputed =
-            context.precomputed.isEmpty
-            ? nil
-            : context.precomputed.takeObject(
-                of: write.record, on: store.withEntry(handle) { $0.key })
-        let received =
-            precomputed.map { ReplicaStore.Received.delta(Delta(head: $0, headRecord: nil)) }
-            ?? store.receive(write.record, from: write.node, for: handle)
-        switch received {
+        switch receive(write.record, from: write.node, for: handle, &store, &context) {
         case .incomplete: return false
-        case .delta(let delta): merge(delta, of: write, handle: handle, &store, &context)
+        case .delta(let delta): _ = merge(delta, of: write, handle: handle, &store, &context)
         case .corrupt:
             context.counters.corruptRecords += 1
             context.refuse(write.id, .corrupt, write.link)
@@ -37,11 +29,26 @@ struct ReplicaService: Sendable {
         return true
     }
 
+    /// Decodes a record, unless a worker has done that.
     @inline(__always)
-    private static func merge(
+    static func receive(
+        _ record: [UInt8], from node: NodeNumber, for handle: CacheHandle,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> ReplicaStore.Received {
+        let precomputed =
+            context.precomputed.isEmpty
+            ? nil
+            : context.precomputed.takeObject(of: record, on: store.withEntry(handle) { $0.key })
+        return precomputed.map { .delta(Delta(head: $0, headRecord: nil)) }
+            ?? store.receive(record, from: node, for: handle)
+    }
+
+    /// Returns false if the store has refused it.
+    @inline(__always)
+    static func merge(
         _ delta: Delta, of write: StoreWaiters.PeerWrite, handle: CacheHandle,
         _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
+    ) -> Bool {
         let (id, link) = (write.id, write.link)
         var overwrite: Overwrite?
         if write.wantsReport, store.withObject(handle, { $0.holdsMore(than: delta.head.context) }) {
@@ -52,11 +59,12 @@ struct ReplicaService: Sendable {
         }
         let source: Delta.Source = write.usesReserve ? .needed : .pushed
         if let refusal = store.merge(delta, into: handle, source, &context) {
-            return context.refuse(id, PeerMessage.Refusal(refusal), link)
+            context.refuse(id, PeerMessage.Refusal(refusal), link)
+            return false
         }
         context.noteArrival(of: store.withEntry(handle) { $0.key }, from: write.node)
         // The sender wants no response.
-        guard id != 0 else { return }
+        guard id != 0 else { return true }
         let isDurable = context.settings.acknowledgesDurable || write.wantsDurability
         if isDurable { context.syncSoon() }
         var waits = isDurable
@@ -66,6 +74,7 @@ struct ReplicaService: Sendable {
             wholeSizeMax: context.settings.pageLimits.wholeSizeMax, &store)
         let hold = Hold(batch: store.batch(of: handle), isDurable: waits)
         context.effects.append(.answer(link, answer, after: hold))
+        return true
     }
 
     /// The response to a merged write. It includes the object if `overwrite` has not superseded all
@@ -96,9 +105,10 @@ struct ReplicaService: Sendable {
     ///
     /// - Parameter sinceNs: unless 0, an object that has changed since then counts as different.
     static func compare(
-        _ fingerprint: UInt64, sinceNs: UInt64, _ id: UInt64, handle: CacheHandle, link: LinkID,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ fingerprint: UInt64, sinceNs: UInt64, for request: (id: UInt64, link: LinkID),
+        handle: CacheHandle, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        let (id, link) = request
         // The response would wait for space, and the coordinator can ask another replica.
         if context.isSpaceExhausted, store.batch(of: handle) > context.batches.written,
             BackgroundRequestKind(of: id) == nil

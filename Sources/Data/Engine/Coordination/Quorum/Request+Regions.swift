@@ -9,7 +9,7 @@ extension Request {
             isEach: consistency.isEach, isMajority: writesMajority(of: replicas.primaries))
     }
 
-    private func writesMajority(of primaries: Int) -> Bool {
+    func writesMajority(of primaries: Int) -> Bool {
         let bounded = consistency.bounded(by: primaries)
         return 2 * max(bounded.w, bounded.pw) > primaries
     }

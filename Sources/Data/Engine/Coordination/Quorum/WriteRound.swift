@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRESP
@@ -16,15 +17,24 @@ struct WriteRound: InFlight {
         let wasKnown: Bool
     }
 
+    /// A command that succeeds or fails with another's write.
+    struct Attached: Sendable {
+        let command: PendingCommand
+        let reply: Reply
+        /// Whether it shares that write's proposal with a write of its own.
+        var writes = false
+    }
+
     /// Who is answered when the write is decided.
     struct Recipients: Sendable {
         let origin: Request.Origin
         let reply: Reply
         let arrivedNs: UInt64
-        /// Reads that show the write, and succeed or fail with it.
-        var reads: [(command: PendingCommand, reply: Reply)] = []
+        var attached: [Attached] = []
         /// The entry that an overwrite pins, while commands may have to wait for its outcome.
         var handle: CacheHandle?
+
+        var origins: [Request.Origin] { [origin] + attached.map(\.command.request.origin) }
     }
 
     /// What is needed to run the command again after a flush.
@@ -55,10 +65,14 @@ struct WriteRound: InFlight {
     let record: [UInt8]
     let deadlineNs: UInt64
     /// Whether replicas report what it does not supersede.
-    let wantsReports: Bool
+    var wantsReports = false
     /// Greater for a later write.
-    let order: UInt64
-    let replay: Replay?
+    var order: UInt64
+    var replay: Replay?
+    /// Whether it is a `Proposal` that has not been chosen, and so is not stored here.
+    var isProposed = false
+    /// The round whose locks its proposal releases; 0 for none.
+    var lockRound: UInt64 = 0
     /// See `ReplicaStore.snapshotForHint`.
     var whole: ObjectSnapshot?
     /// See `WriteNeeds` and `WriteOutlook`.
@@ -81,7 +95,7 @@ struct WriteRound: InFlight {
 
     var startedNs: UInt64 { recipients.arrivedNs }
     var isAnswered: Bool { quorum.isDecided && !isHeld }
-    var commandCount: Int { 1 + recipients.reads.count }
+    var commandCount: Int { 1 + recipients.attached.count }
 
     /// What `FailedWrites` must know if it fails; nil if that is nothing.
     var failureSubject: UInt64? {
@@ -148,6 +162,53 @@ struct WriteRound: InFlight {
     }
 }
 
+extension WriteRound {
+    /// The round of a command's write, under the command's quorums.
+    @inline(__always)
+    init(
+        _ record: [UInt8], for command: PendingCommand, _ recipients: Recipients,
+        _ replicas: ReplicaSet,
+        untilNs: UInt64, _ context: borrowing ShardContext
+    ) {
+        var succession = replicas.succession { command.request.writeRequirement(among: $0) }
+        if injected(.countsOverUnion) { succession = nil }
+        if injected(.writesToFormerOnly) { succession?.ignoreNewReplicas() }
+        self.init(
+            quorum: WriteQuorum(
+                primaries: replicas.holders,
+                requirement: command.request.writeRequirement(among: replicas.primaries), succession
+            ),
+            replicas: replicas, recipients: recipients, key: command.request.key, record: record,
+            deadlineNs: context.atLeastATick(untilNs), order: context.counters.writes)
+        regionQuorum = command.request.regionQuorum(in: replicas)
+    }
+
+    /// Notes what the write asks of the nodes that store it.
+    ///
+    /// - Parameter size: the key's payload size before the write.
+    @inline(__always)
+    mutating func describe(
+        _ needs: WriteNeeds, size: Int, _ request: Request, _ context: inout ShardContext
+    ) {
+        isPartial = needs.isPartial || needs.consumes
+        fitsHint = WriteOutlook.fitsHint(needs, size: size, context)
+        usesReserve =
+            !context.fullPeers.isEmpty
+            && WriteOutlook(request, needs, size: size, replicas, &context).usesReserve
+    }
+
+    /// The connection and key of each of its commands.
+    var connections: [ConnectionKey] {
+        recipients.origins.map { ConnectionKey($0, key) }
+    }
+}
+
+// MARK: Injected bugs
+
+extension WriteQuorum.Succession {
+    fileprivate mutating func ignoreNewReplicas() { absentFromOther = absent }
+}
+
 /// The writes in flight, with their totals and timers.
 struct WriteRounds: Sendable {
     var rounds = FlightTable<WriteRound>(.write)
@@ -163,7 +224,7 @@ struct WriteRounds: Sendable {
     /// The connection and key of each write without a reply. Scans the table.
     var unanswered: [ConnectionKey] {
         rounds.ids.compactMap { rounds[$0] }.filter { !$0.isAnswered }
-            .map { ConnectionKey($0.recipients.origin, $0.key) }
+            .flatMap(\.connections)
     }
 
     @inline(__always)

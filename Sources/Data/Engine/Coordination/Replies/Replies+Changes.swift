@@ -37,9 +37,12 @@ extension Replies {
     /// Tracking begins. A client may yet read what the writes in flight replace.
     mutating func noteWritesInFlight(_ writes: borrowing WriteRounds) {
         let rounds = writes.rounds
-        for round in rounds.ids.compactMap({ rounds[$0] })
-        where !round.isAnswered && unansweredChanges[round.recipients.origin] == nil {
-            unansweredChanges[round.recipients.origin] = KeyChange(key: round.key, events: [])
+        for round in rounds.ids.compactMap({ rounds[$0] }) where !round.isAnswered {
+            let writers = round.recipients.attached.filter(\.writes).map(\.command.request.origin)
+            for origin in [round.recipients.origin] + writers where unansweredChanges[origin] == nil
+            {
+                unansweredChanges[origin] = KeyChange(key: round.key, events: [])
+            }
         }
     }
 

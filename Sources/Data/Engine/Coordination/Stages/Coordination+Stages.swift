@@ -59,13 +59,30 @@ extension Coordination {
             return .stop(step)
         }
         let replicas = replicas(of: command.request.key, &context)
-        if context.routing.hasUnreachable, Self.awaitsVerdict(command, replicas, &context) {
-            return .stop(.wait(.retry))
+        if context.routing.hasUnreachable,
+            let step = routeAroundFailures(command, replicas, &context)
+        {
+            return .stop(step)
         }
         guard !replicas.isServedHere,
             let step = routeElsewhere(command.request, replicas, turn, &store, &context)
         else { return .pass(replicas) }
         return .stop(step)
+    }
+
+    /// Some member cannot be reached. Nil if that does not hold the command up.
+    @inline(never)
+    private mutating func routeAroundFailures(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> Step? {
+        if Self.awaitsVerdict(command, replicas, &context) { return .wait(.retry) }
+        // Only then may a transaction commit without its decision.
+        guard context.routing.featureLevel >= .proposals, command.request.operation.isDecision,
+            command.request.mayBeForwarded, context.routing.isMajorityGone(replicas),
+            !context.routing.canReachMajority(of: replicas)
+        else { return nil }
+        rejectForQuorum(command.request.origin, TransactionStep.unavailable, &context)
+        return .done
     }
 
     /// This node is no verified primary of the key. Returns nil if it coordinates as a fallback,
@@ -179,7 +196,8 @@ extension Coordination {
         invariant(
             store.isFallbackCopy(handle) != replicas.isServedHere,
             "a primary uses a fallback copy, or a fallback a stored one")
-        guard !store.hasMergedRemoteValue(handle) else { return .awaitOverwrite }
+        guard !store.hasMergedRemoteValue(handle), !proposals.table.contains(command.request.key)
+        else { return .awaitWrite }
         if command.request.stableSinceNs != nil,
             !isStable(command.request, handle, &store, &context)
         {
@@ -215,7 +233,17 @@ extension Coordination {
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
             return isAttached ? .done : .read(handle, replicas)
         }
-        if meetsLock(command, replicas, &context) { return .lock(handle, replicas) }
+        if command.request.operation.kind == .blindWrite,
+            locksMajority(command.request, replicas, context)
+        {
+            // A write with a causal context or a lower quorum is outside the guarantee.
+            if command.request.isOrderedAssignment(among: replicas, context) {
+                let isAtOnce = mayProposeAtOnce(command.request.key, replicas, &context)
+                return isAtOnce ? .propose(handle, replicas) : .lock(handle, replicas)
+            }
+        } else if meetsLock(command, replicas, &context) {
+            return .lock(handle, replicas)
+        }
         evaluate(command, on: handle, replicas, &store, &context)
         return .done
     }

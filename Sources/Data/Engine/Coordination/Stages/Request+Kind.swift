@@ -32,7 +32,26 @@ extension Request {
     }
 }
 
+extension Request {
+    /// Whether it is a `SET` that must not be concurrent with any other write of its key.
+    @inline(__always)
+    func isOrderedAssignment(among replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool
+    {
+        kind == .plain && operation.kind == .blindWrite && operation.engineOperation == nil
+            && writesMajority(of: replicas.primaries) && context.isOrdered(key)
+    }
+}
+
 extension Consistency {
+    /// The same with at least a majority for r and w.
+    @inline(__always)
+    func withMajorities(of replicas: ReplicaSet) -> Consistency {
+        var result = among(replicas.primaries)
+        if 2 * min(result.r, result.w) <= max(replicas.primaries, replicas.otherPrimaries) {
+            result.raise([.r, .w], toMajorityOf: max(replicas.primaries, replicas.otherPrimaries))
+        }
+        return result
+    }
     mutating func raise(_ names: [Quorums.Name], toMajorityOf primaries: Int) {
         var quorums = quorums
         for name in names where 2 * (quorums[name]?.count(of: primaries) ?? 0) <= primaries {

@@ -221,7 +221,8 @@ extension PeerMessage {
     fileprivate var exchangedData: (id: UInt64, position: UInt64)? {
         switch self {
         case .write(let id, let key, _, _, _, _, _), .check(let id, let key, _, _, _),
-            .lock(let id, let key, _, _, _), .cellsWanted(let id, let key, _):
+            .lock(let id, let key, _, _, _), .cellsWanted(let id, let key, _),
+            .propose(let id, let key, _), .inquiry(let id, let key, _):
             (id, key.position)
         // They are all of one partition.
         case .handoff(let id, let entries): (id, entries.first?.key.position ?? 0)
@@ -229,7 +230,8 @@ extension PeerMessage {
             .tree(let id, .keys(let position, _, _, _, _, _)):
             (id, position)
         // A forwarded command is refused later, once it is known whether it is a duplicate.
-        case .forward, .unlock, .intent, .tree, .hint, .hintsWanted, .epochWanted, .control,
+        case .forward, .unlock, .intent, .probe, .found, .tree, .hint, .hintsWanted, .epochWanted,
+            .control,
             .execute,
             .executed, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,

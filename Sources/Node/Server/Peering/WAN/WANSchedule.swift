@@ -67,6 +67,7 @@ extension PeerMessage {
     /// The bytes of the key's data that it carries.
     var recordSize: Int {
         if case .write(_, _, _, let record, _, _, _) = self { return record.count }
+        if case .propose(_, _, let write) = self { return write.record.count }
         if case .differs(_, let record) = self { return record.count }
         return 0
     }
@@ -74,7 +75,8 @@ extension PeerMessage {
     var priority: WANSchedule.Priority {
         switch self {
         case .handoff, .tree, .treeTold: .background
-        case .write, .intent, .check, .lock, .unlock, .cellsWanted, .hint, .hintsWanted,
+        case .write, .propose, .inquiry, .probe, .found, .intent, .check, .lock, .unlock,
+            .cellsWanted, .hint, .hintsWanted,
             .epochWanted, .forward, .execute, .wait, .bound, .log, .wrote, .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused,
             .control:

@@ -38,6 +38,8 @@ struct GroupExcuses {
     private var holders: [[Int]] = []
     /// The fewest replicas that its keys have had meanwhile.
     private var replicasMin = 0
+    /// Whether it is in `ordered` mode, and every node has used majorities for it.
+    private var usesMajorities = false
     /// Of the calls that may have run, ascending by their start.
     private var exposures: [Exposure] = []
     /// By key: from when on its value may be a merge that no order of the calls explains.
@@ -59,6 +61,8 @@ struct GroupExcuses {
             let all = topologies.flatMap { $0.replicas(of: key).holders }
             return nodes.filter { all.contains(cluster[$0].number) }
         }
+        usesMajorities =
+            group.mode == .ordered && topologies.allSatisfy { $0.featureLevel >= .proposals }
         let counts = topologies.map { min($0.n, $0.placement.replicaCount) }
         replicasMin = cluster.options.regions == nil ? counts.min() ?? 1 : scene.health.replicasMin
         exposures = group.calls.filter { !$0.isNotDone }.map { exposure(of: $0, nodes: nodes) }
@@ -144,7 +148,7 @@ struct GroupExcuses {
         guard !rivals.isEmpty else { return nil }
         guard group.mode == .ordered else { return .availableMode }
         let isDisturbed = (rivals + [one]).contains { !$0.outages.isEmpty }
-        return isDisturbed && plan.spec.excusesRaces ? .orderedUnderFaults : nil
+        return isDisturbed && !usesMajorities && plan.spec.excusesRaces ? .orderedUnderFaults : nil
     }
 
     /// Whether the call has more keys than this run's bulk commands keep atomic.
@@ -215,7 +219,8 @@ struct GroupExcuses {
         }
         if one.lacksMajority { return .majorityGone }
         let rivals = rivals(of: one)
-        if !rivals.isEmpty, (rivals + [one]).contains(where: { !$0.outages.allSatisfy(\.isCrash) })
+        if !usesMajorities, !rivals.isEmpty,
+            (rivals + [one]).contains(where: { !$0.outages.allSatisfy(\.isCrash) })
         {
             return .orderedUnderFaults
         }

@@ -1,11 +1,11 @@
 internal import MartletEssentials
 internal import MartletPeerProtocol
 
-/// Detects duplicates among the commands that each peer connection has forwarded.
+/// Detects duplicates among the forwarded commands, or the proposals, of each peer connection.
 ///
-/// Peers number their commands in ascending order. A connection delivers frames in order and once,
+/// Peers number them in ascending order. A connection delivers frames in order and once,
 /// but a window of 64 numbers is kept so that safety does not depend on that.
-struct ReceivedForwards: Sendable {
+struct ReceivedSequences: Sendable {
     private struct Window {
         let link: LinkID
         var last: UInt64 = 0

@@ -1,0 +1,223 @@
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// The locking rounds of `ordered` mode from feature level 5 on.
+///
+/// A round locks a majority, its coordinator included, one replica at a time and in one order, so
+/// that rounds cannot deadlock. Each grant shows the replica's copy. The locks only make
+/// coordinators take turns: a round may restart at any time, and never goes on without them.
+extension Coordination {
+    /// How long a round on a global key keeps its place, behind rounds that each cross the WAN.
+    static let globalRoundMs: UInt32 = 10_000
+
+    /// Whether the key's rounds lock a majority, and its writes are proposals.
+    @inline(__always)
+    func locksMajority(
+        _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
+    ) -> Bool {
+        guard context.usesMajorities(replicas), request.kind != .watch,
+            keptLocks.isEmpty || keptLocks[request.key] == nil
+        else { return false }
+        return context.isOrdered(request.key) || request.operation.alwaysLocks
+    }
+
+    /// Chooses where a round locks; nil if no majority is left.
+    ///
+    /// It takes the fittest replicas, and among those the first in the order of locking. So in a
+    /// healthy cluster all rounds begin at the same replica, and wait there without holding a lock.
+    ///
+    /// - Parameter avoided: the places that have failed the command's earlier rounds.
+    func planMajority(
+        for request: Request, _ replicas: ReplicaSet, avoiding avoided: PlaceSet,
+        _ context: borrowing ShardContext
+    ) -> RoundLocks? {
+        var (places, candidates) = (
+            replicas.ownPlace,
+            context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(avoided)
+        )
+        let isWanAvoidable =
+            replicas.remote != nil && request.kind == .plain
+            && request.operation.kind == .blindWrite
+        while !replicas.isMajority(places) {
+            var best: (place: Int, cost: (Fitness, Int, UInt32))?
+            candidates.each { place in
+                let node = replicas.nodes[place]
+                let cost = (
+                    context.routing.fitness(of: node),
+                    context.routing.regions.isRemote(node) ? 1 : 0,
+                    context.routing.lockRank(of: node)
+                )
+                if replicas.lacks(place, in: places), best.map({ cost < $0.cost }) ?? true {
+                    best = (place, cost)
+                }
+            }
+            guard let (place, cost) = best else { return nil }
+            // One acceptance from another region completes a blind write's majority.
+            if isWanAvoidable, cost.1 == 1, places.count > 1,
+                !proposals.isContended(request.key, context.now),
+                replicas.isMajority(places.union(PlaceSet(place)))
+            {
+                break
+            }
+            places.insert(place)
+            _ = candidates.remove(place)
+        }
+        // A transaction then survives the loss of one lock, and every coordinator knows of it.
+        let locksAll =
+            request.kind == .begin || request.operation.mayBeRedundant || levelSwitch != nil
+        if locksAll {
+            places = places.union(
+                candidates.intersection(context.routing.peers(in: replicas, asFitAs: .noSpace)))
+        }
+        return RoundLocks(
+            ofMajorityAt: places, locksAll: locksAll, claim: request.claim, context.now)
+    }
+
+    /// Requests the round's next lock. A transaction asks for all others once it has the first,
+    /// since `reviewLocks` ends a wait behind its locks.
+    mutating func requestNextLock(
+        of id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let next = reads.rounds.update(id) { [routing = context.routing] round in
+            round.locks.takeDeferred(in: round.replicas, routing)
+        }
+        if let next, !next.isEmpty { requestLocks(at: next, of: id, &store, &context) }
+    }
+
+    /// A replica has granted its lock and shown its copy.
+    @inline(never)
+    mutating func continueMajority(
+        _ id: UInt64, after node: NodeNumber, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let isOwn = node == context.routing.node
+        let progress = reads.rounds.update(id) { round -> ReadQuorum.Effect? in
+            guard let place = round.replicas.holderPlace(of: node), round.locks.noteGrant(at: place)
+            else { return nil }
+            // The other replicas were asked about this copy as it was at the start.
+            if isOwn, case let own = store.withObject(round.handle, { $0.fingerprint }),
+                own != round.fingerprint
+            {
+                round.differing.append((place, own))
+            }
+            return round.locks.awaited.isEmpty ? round.resume() : ReadQuorum.Effect.none
+        }
+        guard let effect = progress ?? nil else { return }
+        requestNextLock(of: id, &store, &context)
+        continueRead(id, with: effect, &store, &context)
+    }
+
+    /// Restarts a round that awaits the lock of a replica which has failed. Returns whether it has.
+    ///
+    /// - Parameter isUnfit: whether the next round must do without that replica.
+    @inline(never)
+    mutating func restartMajority(
+        _ id: UInt64, failedAt node: NodeNumber, isUnfit: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard let round = reads.rounds[id], round.isAwaitingLocks, round.locks.isOfMajority,
+            let place = round.replicas.holderPlace(of: node), round.locks.awaited.contains(place)
+        else { return false }
+        if isUnfit {
+            for lane in queues.waitingLanes(of: round.queue) {
+                queues[lockOf: queues.head(of: lane)].avoided.insert(place)
+            }
+        }
+        failRead(id, nil, &store, &context)
+        return true
+    }
+
+    /// Runs the commands that a majority round serves. Returns whether a proposal has taken over
+    /// its locks.
+    @inline(never)
+    mutating func runUnderMajority(
+        _ result: ReadRound.Result, isReplicated: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        var next = queues[result.queue].waiting.first
+        while let lane = next {
+            next = queues.next(after: lane)
+            let draft = run(lane, under: result, isReplicated: isReplicated, &store, &context)
+            if queues[lane].commands.count == 0 { queues.close(lane) }
+            guard var draft = consume draft else { continue }
+            fill(&draft, fromLanesOf: result.queue, result, &store, &context)
+            unassignLanes(of: result.queue)
+            propose(draft, &store, &context)
+            return true
+        }
+        return false
+    }
+
+    /// Answers the lane's commands up to the first that writes, and begins a proposal with that.
+    private mutating func run(
+        _ lane: LaneID, under result: ReadRound.Result, isReplicated: Bool,
+        _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Draft? {
+        let (handle, replicas) = (result.handle, result.replicas)
+        while let id = queues.servedHead(of: lane), !postponeIfHeavy(id, handle, &store, &context) {
+            let request = queues[id].command.request
+            if request.kind == .begin {
+                participant.beginBranch(
+                    for: dequeue(id), handle, result, &replies, &store, &context)
+                return nil
+            }
+            guard
+                request.kind == .plain || request.kind == .stateDependent
+                    || request.kind == .streamedRead,
+                result.locksAll || !request.operation.mayBeRedundant,
+                result.hasMajority || request.operation.kind == .blindWrite
+            else { return nil }
+            var scope = EvaluationScope(hasSeenAll: result.isComplete)
+            var evaluation = Evaluator.evaluate(
+                request, handle: handle, in: scope, &store, &context)
+            switch evaluation {
+            case .write(_, .plain):
+                if let draft = draft(
+                    evaluation, for: dequeue(id), handle, result.heldLocks, &store, &context)
+                {
+                    return draft
+                }
+                continue
+            case .write:
+                // Commands that follow it must not show it before it is replicated.
+                perform(evaluation, for: dequeue(id), handle, replicas, &store, &context)
+                unassignLanes(of: result.queue)
+                return nil
+            case .reply
+            where !queues[id].command.needsRead(replicas) || request.operation.kind == .blindWrite:
+                break
+            case .reply:
+                guard isReplicated else { return nil }
+                if let shown = result.shown {
+                    scope.shown = shown
+                    evaluation = Evaluator.evaluate(
+                        request, handle: handle, in: scope, &store, &context)
+                    guard case .reply = evaluation else { return nil }
+                }
+            }
+            perform(evaluation, for: dequeue(id), handle, replicas, &store, &context)
+        }
+        return nil
+    }
+
+    mutating func unassignLanes(of queue: QueueID) {
+        forEachServedLane(of: queue) { $0.queues.unassignRead(from: $1) }
+    }
+}
+
+extension Routing {
+    /// The order in which every round locks: by region, and then by number.
+    func lockRank(of node: NodeNumber) -> UInt32 {
+        UInt32(regions.areSeveral ? regions.region(of: node) : 0) << 16 | UInt32(node.rawValue)
+    }
+}

@@ -1,0 +1,413 @@
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// Making a proposal: evaluating the commands that share it, and sending it.
+///
+/// A key has one proposal in flight. Commands that arrive meanwhile wait in its queue, and share
+/// the next. `Coordination+Votes.swift` counts the responses.
+extension Coordination {
+    /// A proposal that has not been sent yet.
+    struct Draft {
+        var proposal: Proposal
+        var recipients: WriteRound.Recipients
+        /// The first command's, with a majority for w.
+        let consistency: Consistency
+        var deadlineNs: UInt64
+        var payloadSize = 0
+    }
+
+    /// Whether a blind write is proposed without a locking round: any acceptance chooses it, and no
+    /// other coordinator is likely to be writing the key.
+    @inline(__always)
+    mutating func mayProposeAtOnce(
+        _ key: ObjectKey, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> Bool {
+        var isEnough = replicas.isAnyPairMajority
+        if injected(.proposesWithoutLocks) { isEnough = true }
+        guard isEnough, levelSwitch == nil, !proposals.isContended(key, context.now),
+            !lockService.keyLocks.contains(key), !lockService.intents.contains(key),
+            !participant.branches.contains(key)
+        else { return false }
+        return queues.queue(of: key).flatMap { reads.round(of: queues[$0].state) }?.locks.isLocking
+            != true
+    }
+
+    /// Proposes a blind write, with those that wait for the same key.
+    ///
+    /// - Parameter lane: the running lane that the command has left, if it had one.
+    mutating func proposeAtOnce(
+        _ command: consuming PendingCommand, from lane: LaneID?, _ handle: CacheHandle,
+        _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let evaluation = Evaluator.evaluate(command.request, handle: handle, &store, &context)
+        let locks = HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
+        guard var draft = draft(evaluation, for: command, handle, locks, &store, &context) else {
+            return
+        }
+        if let lane {
+            fill(&draft, from: lane, nil, &store, &context)
+            fill(&draft, fromLanesOf: queues[lane].queue, nil, &store, &context)
+        }
+        propose(draft, &store, &context)
+    }
+
+    // MARK: Drafting
+
+    /// Begins a proposal with a command's write. Returns nil after answering the command instead.
+    mutating func draft(
+        _ evaluation: Evaluation, for command: PendingCommand, _ handle: CacheHandle,
+        _ locks: HeldLocks, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Draft? {
+        let replicas = locks.replicas
+        guard case .write(let reply, .plain(let mutation)) = evaluation else {
+            perform(evaluation, for: command, handle, replicas, &store, &context)
+            return nil
+        }
+        let consistency = command.request.consistency.withMajorities(of: replicas)
+        let needs = WriteNeeds(.plain(mutation), of: command.request.operation)
+        let size = needs.isPartial ? store.withObject(handle) { $0.payloadSize } : 0
+        guard mayPropose(command, needs, size: size, replicas, &context) else { return nil }
+        store.settleStamps(handle: handle, &context)
+        if context.feed.isOn { store.noticeExpiry(of: handle, &context) }
+        var draft = Draft(
+            proposal: Proposal(
+                staged: store.beginStaging(handle), handle: handle, first: command,
+                votes: Votes(replicas, locked: locks.places, needsLock: false),
+                lockRound: locks.round),
+            recipients: .init(
+                origin: command.request.origin, reply: reply, arrivedNs: command.arrivedNs),
+            consistency: consistency, deadlineNs: command.deadlineNs)
+        stage(mutation, needs, of: command.request, in: &draft.proposal, &store, &context)
+        draft.payloadSize = command.request.operation.payloadSize
+        if command.request.receipt != nil { draft.proposal.add(reply, to: command.request) }
+        return draft
+    }
+
+    /// Returns false after rejecting a command whose write would fail.
+    @inline(__always)
+    private mutating func mayPropose(
+        _ command: PendingCommand, _ needs: WriteNeeds, size: Int, _ replicas: ReplicaSet,
+        _ context: inout ShardContext
+    ) -> Bool {
+        var command = command
+        command.request.consistency = command.request.consistency.withMajorities(of: replicas)
+        if context.isSpaceExhausted, replies.refuseOnFullDisk(command.request, &context) {
+            return false
+        }
+        if !command.request.mayHaveReceipt(among: replicas, context) {
+            refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
+            return false
+        }
+        let unreached = context.routing.unreachedPlaces(of: replicas)
+        return !replies.rejectWrite(
+            command.request, needs, size: size, replicas, unreached, &context)
+            && !(needs.consumes && replies.rejectAfterFailure(command, replicas, &context))
+    }
+
+    private mutating func stage(
+        _ mutation: Mutation, _ needs: WriteNeeds, of request: Request, in proposal: inout Proposal,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let nowMs = context.now.wallMs
+        let existed = context.feed.isOn && proposal.staged.entry.object.isLive(nowMs: nowMs)
+        store.stage(
+            mutation, in: &proposal.staged, nowMs: nowMs, mayRetire: proposal.lockRound != 0,
+            &context)
+        proposal.needs.add(needs)
+        proposal.writeCount += 1
+        if context.settings.reportsProposals {
+            proposals.reports.append(
+                .staged(
+                    request.key, proposal.staged.entry.object, isFirst: proposal.writeCount == 1))
+        }
+        guard context.feed.isOn else { return }
+        let events =
+            context.feed.events.isEmpty
+            ? []
+            : KeyEvent.all(
+                of: request.operation, partOf: nil, mutation, existed: existed,
+                exists: proposal.staged.entry.object.isLive(nowMs: nowMs))
+        proposal.changes.append((request.origin, events))
+    }
+
+    /// Adds the commands that wait for the key. A majority accepts the proposal after they have
+    /// arrived, so the locking round need not have served them.
+    ///
+    /// - Parameter round: nil without one. Only reads and blind writes are added then.
+    mutating func fill(
+        _ draft: inout Draft, fromLanesOf queue: QueueID, _ round: ReadRound.Result?,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        var next = queues[queue].waiting.first
+        while let lane = next {
+            next = queues.next(after: lane)
+            // A read round in flight will serve it.
+            if case .read = queues[lane].wait, round == nil { continue }
+            fill(&draft, from: lane, round, &store, &context)
+            if queues[lane].commands.count == 0 { queues.close(lane) }
+        }
+    }
+
+    private mutating func fill(
+        _ draft: inout Draft, from lane: LaneID, _ round: ReadRound.Result?,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let replicas = draft.proposal.votes.replicas
+        while let id = queues[lane].commands.first, mayJoin(id, draft, round, &store, &context) {
+            let request = queues[id].command.request
+            let scope = EvaluationScope(
+                hasSeenAll: round?.isComplete == true && queues.isServed(id))
+            let evaluation = Evaluator.evaluate(
+                request, onLarge: &draft.proposal.staged.entry, in: scope, &context)
+            switch evaluation {
+            case .reply(CoordinationError.diskFull, _): return
+            case .reply(let reply, let isFound):
+                context.counters.reads += 1
+                if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
+                draft.attach(dequeue(id), reply, writes: false)
+            case .write(let reply, .plain(let mutation)):
+                let (command, needs) = (
+                    dequeue(id), WriteNeeds(.plain(mutation), of: request.operation)
+                )
+                let size = draft.proposal.staged.base.payloadSize
+                guard mayPropose(command, needs, size: size, replicas, &context) else { continue }
+                stage(mutation, needs, of: request, in: &draft.proposal, &store, &context)
+                draft.attach(command, reply, writes: true)
+            case .write: fatalError("a command with a causal context has joined a proposal")
+            }
+        }
+    }
+
+    /// Whether the draft's quorum serves the command, and it adds little work.
+    private mutating func mayJoin(
+        _ id: EntryID, _ draft: Draft, _ round: ReadRound.Result?, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        let (command, replicas) = (queues[id].command, draft.proposal.votes.replicas)
+        let (request, operation) = (command.request, command.request.operation)
+        guard request.kind == .plain || request.kind == .stateDependent && round != nil,
+            operation.engineOperation == nil, queues.isCleared(id), !command.lock.isAlone,
+            !draft.proposal.first.lock.isAlone, context.now.monotonicNs < command.deadlineNs,
+            replies.repeated.isEmpty, request.mayHaveReceipt(among: replicas, context)
+        else { return false }
+        // Only a round that has asked every primary for it can tell that its write is redundant.
+        if operation.mayBeRedundant, round?.locksAll != true || !queues.isServed(id) {
+            return false
+        }
+        guard draft.recipients.attached.count + 1 < Proposal.commandsMax,
+            draft.payloadSize + operation.payloadSize <= Proposal.payloadSizeMax,
+            !isTooHeavyForPass(id, draft.proposal.handle, &store, &context),
+            !draft.proposal.staged.base.isPaged || !store.arePagesCold(context.now),
+            !operation.mayProcessMuch
+                || !operation.processes(
+                    over: context.settings.loopSizeMax, of: draft.proposal.staged.entry.object,
+                    nowMs: context.now.wallMs)
+        else { return false }
+        let own = request.consistency.withMajorities(of: replicas).bounded(by: replicas.primaries)
+        let shared = draft.consistency.bounded(by: replicas.primaries)
+        guard max(own.r, own.pr) <= shared.w || queues.isServed(id) || !operation.readsReplicas,
+            // One that has waited for a transaction may have a longer timeout.
+            command.deadlineNs + UInt64(own.timeoutMs) * 500_000 >= draft.deadlineNs,
+            draft.proposal.first.deadlineNs + UInt64(shared.timeoutMs) * 500_000
+                >= command.deadlineNs
+        else { return false }
+        return (own.w, own.pw, own.dw) == (shared.w, shared.pw, shared.dw)
+            && request.consistency.isEach == draft.consistency.isEach
+            && (operation.kind != .read || !draft.consistency.isEach)
+    }
+
+    // MARK: Sending
+
+    /// Sends the draft to the replicas. It has taken over its locks.
+    mutating func propose(
+        _ draft: consuming Draft, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (replicas, handle) = (draft.proposal.votes.replicas, draft.proposal.handle)
+        store.pin(handle)
+        guard let record = ReplicaStore.record(of: draft.proposal.staged),
+            record.count <= context.settings.recordSizeMax
+        else { return discard(draft.proposal, draft.recipients, &store, &context) }
+        var command = draft.proposal.first
+        command.request.consistency = draft.consistency
+        // A write that begins just before its timeout would have an unknown outcome.
+        let leastNs = context.deadlineNs(
+            timeoutMs: min(draft.consistency.timeoutMs, context.settings.requestTimeoutMs) / 2)
+        var round = WriteRound(
+            record, for: command, draft.recipients, replicas,
+            untilNs: max(draft.deadlineNs, leastNs), context)
+        round.describe(
+            draft.proposal.needs, size: draft.proposal.staged.base.payloadSize, command.request,
+            &context)
+        round.replay = WriteRound.Replay(command, beside: writes.bytes)
+        round.isProposed = true
+        let deadlineNs = round.deadlineNs
+        draft.proposal.id = writes.insert(consume round)
+        draft.proposal.startedNs = context.now.monotonicNs
+        writes.deadlines.schedule(
+            draft.proposal.id, atNs: deadlineNs, nowNs: context.now.monotonicNs)
+        context.counters.proposals += 1
+        context.work.noteStored(bytes: record.count)
+        let index = proposals.table.insert(draft.proposal, for: command.request.key)
+        // A stalled replica that is not needed could only leave the outcome in doubt.
+        var peers = context.routing.peers(in: replicas, asFitAs: .noSpace)
+        if !replicas.isMajority(peers.union(replicas.ownPlace)) {
+            peers = context.routing.peers(in: replicas, asFitAs: .stalled)
+        }
+        if send(proposalAt: index, to: peers, isResent: false, &context).isEmpty {
+            review(proposalAt: index, &store, &context)
+        }
+    }
+
+    /// Sends the proposal to those of the places that may have it now, and returns them.
+    @discardableResult
+    mutating func send(
+        proposalAt index: Int, to places: PlaceSet, isResent: Bool, _ context: inout ShardContext
+    ) -> PlaceSet {
+        let (id, votes) = (proposals.table.values[index].id, proposals.table.values[index].votes)
+        var targets = votes.targets(among: places)
+        if injected(.proposesWithoutLocks), votes.asked.isEmpty { targets = places }
+        guard !targets.isEmpty else { return targets }
+        proposals.lastSequence += 1
+        let found = writes.rounds.look(id) { [sequence = proposals.lastSequence] round in
+            round.map { round in
+                var write = ProposedWrite(
+                    record: round.record, timeoutMs: context.remainingMs(until: round.deadlineNs),
+                    sequence: sequence)
+                (write.wantsDurability, write.usesReserve) = (
+                    round.quorum.wantsDurability, round.usesReserve
+                )
+                return write
+            }
+        }
+        guard var write = found else { fatalError("a proposal has outlived its round") }
+        (write.lock, write.needsLock, write.isResent) = (
+            proposals.table.values[index].lockRound, votes.needsLock, isResent
+        )
+        let (key, receipts) = (
+            PeerKey(proposals.table.keys[index]), proposals.table.values[index].receipts
+        )
+        let (message, hold) = (
+            PeerMessage.propose(id: id, key: key, write), context.batches.holdForStores
+        )
+        targets.each { place in
+            let node = votes.replicas.nodes[place]
+            guard !receipts.isEmpty else {
+                return context.send(message, to: node, about: votes.replicas, after: hold)
+            }
+            write.receipts = receipts.map { receipt in
+                var receipt = receipt
+                receipt.ticket.sinceNs = forwarding.clocks.leastNs(
+                    node, atNs: max(1, receipt.ticket.sinceNs), nowNs: context.now.monotonicNs)
+                if write.record.count > context.settings.recordSizeMax / 2 { receipt.reply = [] }
+                return receipt
+            }
+            context.send(
+                .propose(id: id, key: key, write), to: node, about: votes.replicas, after: hold)
+        }
+        proposals.table.values[index].votes.noteSent(to: targets)
+        return targets
+    }
+
+    /// The draft has no record: it is too large, or a page is corrupt.
+    @inline(never)
+    private mutating func discard(
+        _ proposal: Proposal, _ recipients: WriteRound.Recipients, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        var commands = [proposal.first] + recipients.attached.map(\.command)
+        if commands.count == 1 {
+            let error =
+                proposal.staged.isCorrupt
+                ? CoordinationError.unreadable : CoordinationError.recordTooLarge(context.settings)
+            respond(to: commands.removeFirst().request.origin, error, &context)
+        }
+        for index in commands.indices { commands[index].lock.isAlone = true }
+        requeue(commands, in: nil, &context)
+        if context.settings.reportsProposals { proposals.reports.append(.withdrawn(proposal.key)) }
+        end(proposal, mayBeMerged: false, &store, &context)
+    }
+
+    // MARK: Transactions
+
+    /// Commits a branch that has no intent. Only a replica that still has its lock may accept that:
+    /// any other may have served a read that must come after the transaction.
+    mutating func propose(
+        branchAt index: Int, for command: PendingCommand, _ handle: CacheHandle,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (branch, request) = (participant.branches[at: index], command.request)
+        guard store.isUndisturbed(request.key),
+            lockService.keyLocks.isHeld(
+                by: .init(round: branch.locks.round, link: nil), on: request.key)
+        else { return respond(to: request.origin, TransactionStep.lost, &context) }
+        let replicas = branch.locks.replicas
+        guard
+            mayPropose(
+                command, branch.needs, size: branch.staged.base.payloadSize, replicas, &context)
+        else { return }
+        _ = participant.branches.remove(request.key)
+        var needsLock = true
+        if injected(.commitsWithoutLocks) { needsLock = false }
+        var proposal = Proposal(
+            staged: branch.staged, handle: handle, first: command,
+            votes: Votes(replicas, locked: branch.locks.places, needsLock: needsLock),
+            lockRound: branch.locks.round)
+        (proposal.writeCount, proposal.needs) = (1, branch.needs)
+        if context.feed.isOn { proposal.changes = [(request.origin, branch.events)] }
+        if request.receipt != nil { proposal.add(.integer(1), to: request) }
+        let draft = Draft(
+            proposal: proposal,
+            recipients: .init(
+                origin: request.origin, reply: .integer(1), arrivedNs: command.arrivedNs),
+            consistency: request.consistency.withMajorities(of: replicas),
+            deadlineNs: command.deadlineNs)
+        propose(draft, &store, &context)
+    }
+}
+
+extension Coordination.Draft {
+    fileprivate mutating func attach(_ command: PendingCommand, _ reply: Reply, writes: Bool) {
+        if command.request.receipt != nil { proposal.add(reply, to: command.request) }
+        deadlineNs = max(deadlineNs, command.deadlineNs)
+        payloadSize += command.request.operation.payloadSize + reply.memorySize
+        recipients.attached.append(.init(command: command, reply: reply, writes: writes))
+    }
+}
+
+extension Proposal {
+    /// A larger reply is left out of its receipt.
+    private static let replySizeMax = 8 << 20
+
+    @inline(never)
+    fileprivate mutating func add(_ reply: Reply, to request: Request) {
+        guard let terms = request.receipt, case .peer(_, let id) = request.origin else {
+            fatalError("only a forwarded command has a receipt")
+        }
+        var bytes: [UInt8] = []
+        if reply.memorySize <= Self.replySizeMax {
+            ReplyEncoder.betweenNodes.encode(reply, into: &bytes)
+        }
+        let ticket = Ticket(
+            origin: terms.node, id: id & ~ForwardRequest.noTouch, sinceNs: terms.sentNs)
+        receipts.append(Receipt(ticket: ticket, reply: bytes))
+    }
+}
+
+extension Request {
+    /// False if its client's node would ask other replicas for its receipt than these.
+    @inline(__always)
+    fileprivate func mayHaveReceipt(among replicas: ReplicaSet, _ context: borrowing ShardContext)
+        -> Bool
+    {
+        receipt.map { $0.epoch == UInt32(truncatingIfNeeded: replicas.view.epoch) } ?? true
+    }
+}

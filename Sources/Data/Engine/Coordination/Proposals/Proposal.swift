@@ -1,0 +1,76 @@
+internal import MartletCausality
+internal import MartletCommands
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletObjects
+internal import MartletPeerProtocol
+internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
+internal import MartletReplication
+
+/// The writes of one or more commands on a key, which are made on a private copy and stored only
+/// once a majority has accepted them.
+///
+/// Its `WriteRound` has the record and the replies, and takes over when it is chosen.
+struct Proposal: Sendable {
+    /// Bounds the work of one round, and what is repeated if it is refused.
+    static let (commandsMax, payloadSizeMax) = (1024, 256 << 10)
+
+    var staged: StagedObject
+    /// Pinned.
+    let handle: CacheHandle
+    /// The command that made its first write. The others are the round's attached commands.
+    let first: PendingCommand
+    var votes: Votes
+    /// The round that has taken its locks; 0 if it has only its own replica.
+    let lockRound: UInt64
+    /// The ID of its `WriteRound`.
+    var id: UInt64 = 0
+    var startedNs: UInt64 = 0
+    var writeCount: UInt64 = 0
+    /// Of all its writes.
+    var needs = WriteNeeds(.deletion, isPartial: true)
+    /// The keyspace notifications of its writes, while the feed is on.
+    var changes: [(origin: Request.Origin, events: [KeyEvent])] = []
+    /// Those of its forwarded commands, with times by this node's clock.
+    var receipts: [Receipt] = []
+
+    var key: ObjectKey { first.request.key }
+}
+
+/// The proposals in flight, at most one for each key.
+struct Proposals: Sendable {
+    /// How long the blind writes of a key lock a majority after two have collided.
+    private static let contendedNs: UInt64 = 1_000_000_000
+
+    var table = KeyTable<Proposal>()
+    /// Numbers the messages.
+    var lastSequence: UInt64 = 0
+    var received = ReceivedSequences()
+    /// See `ShardSettings.reportsProposals`.
+    var reports: [ProposalReport] = []
+    /// Direct-mapped by position. A lost entry only costs a refusal.
+    private var contended = InlineArray<64, (position: UInt64, untilNs: UInt64)>(repeating: (0, 0))
+
+    @inline(__always) var isEmpty: Bool { table.isEmpty }
+
+    /// Whether this replica has promised the key to a proposal of its own.
+    @inline(__always)
+    func blocks(_ key: ObjectKey) -> Bool {
+        if injected(.acceptsBesideOwnProposal) { return false }
+        return table.contains(key)
+    }
+
+    mutating func noteContention(on key: ObjectKey, _ now: Now) {
+        let position = key.position.rawValue
+        contended[Int(position & 63)] = (position, now.monotonicNs + Self.contendedNs)
+    }
+
+    @inline(__always)
+    func isContended(_ key: ObjectKey, _ now: Now) -> Bool {
+        let entry = contended[Int(key.position.rawValue & 63)]
+        return now.monotonicNs < entry.untilNs && entry.position == key.position.rawValue
+    }
+}

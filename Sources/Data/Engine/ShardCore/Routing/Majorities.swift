@@ -1,0 +1,67 @@
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRecords
+internal import MartletReplication
+
+extension ReplicaSet {
+    /// Whether the places include a majority of the primaries; during a move, of both sets.
+    @inline(__always)
+    func isMajority(_ places: PlaceSet) -> Bool {
+        2 * places.count(below: primaries) > primaries
+            && nextPrimaries.map { 2 * places.intersection($0).count > $0.count } != false
+    }
+
+    /// Whether `place` brings `places` closer to a majority.
+    func lacks(_ place: Int, in places: PlaceSet) -> Bool {
+        func lacks(_ set: PlaceSet) -> Bool {
+            set.contains(place) && 2 * places.intersection(set).count <= set.count
+        }
+        return !places.contains(place)
+            && (lacks(PlaceSet(first: primaries)) || nextPrimaries.map(lacks) == true)
+    }
+
+    /// Whether any two holders are a majority.
+    @inline(__always) var isAnyPairMajority: Bool { primaries <= 3 && absentFromOther == nil }
+
+    /// This node's place, as a primary.
+    @inline(__always) var ownPlace: PlaceSet { PlaceSet(own ?? 0) }
+}
+
+extension ShardContext {
+    /// Whether this node coordinates the key by majorities, if its mode asks for that. Otherwise
+    /// its rounds have an arbiter, and its writes are stored before they are sent.
+    @inline(__always)
+    func usesMajorities(_ replicas: ReplicaSet) -> Bool {
+        replicas.canLock && hasMajority(replicas)
+    }
+
+    /// The same for whichever primary coordinates.
+    @inline(__always)
+    func hasMajority(_ replicas: ReplicaSet) -> Bool {
+        guard routing.featureLevel >= .proposals else { return false }
+        if injected(.fallsBackWhenSlow), routing.hasStalledPrimary(of: replicas) { return false }
+        return !routing.hasUnreachable || !routing.isMajorityGone(replicas)
+    }
+}
+
+extension Routing {
+    func canReachMajority(of replicas: ReplicaSet) -> Bool {
+        replicas.isMajority(
+            PlaceSet(first: replicas.holders).subtracting(unreachedPlaces(of: replicas)))
+    }
+
+    /// The other holders that are at least so fit.
+    func peers(in replicas: ReplicaSet, asFitAs limit: Fitness) -> PlaceSet {
+        var places = PlaceSet()
+        for place in 0..<replicas.holders
+        where place != replicas.own && fitness(of: replicas.nodes[place]) <= limit {
+            places.insert(place)
+        }
+        return places
+    }
+
+    fileprivate func hasStalledPrimary(of replicas: ReplicaSet) -> Bool {
+        replicas.nodes[..<replicas.primaries].contains { fitness(of: $0) == .stalled }
+    }
+}
