@@ -52,10 +52,14 @@ extension Operation {
         guard let step = transactionStep else {
             return kind == .read ? ReplyBudget.error(sizeMax: sizeMax, .notDone) : nil
         }
-        guard case .run(let inner, let command) = step.kind, case .array(let parts) = reply,
-            parts.count == 2
+        guard case .run(let inner, let command) = step.kind,
+            case .success(var run) = StepResult.Run.decode(reply), run.space == nil,
+            let output =
+                command == "exec"
+                ? TransactionStep.repliesTooLarge
+                : inner.substitute(for: run.output, sizeMax: sizeMax)
         else { return nil }
-        if command == "exec" { return .array([TransactionStep.repliesTooLarge, parts[1]]) }
-        return inner.substitute(for: parts[0], sizeMax: sizeMax).map { .array([$0, parts[1]]) }
+        run.output = output
+        return run.reply
     }
 }

@@ -30,9 +30,8 @@ public enum TransactionDecision {
     private static let intentLifetimeMs: UInt64 = 400 * 86_400_000
     private static let (commitTag, abortTag) = (UInt8(ascii: "c"), UInt8(ascii: "a"))
 
-    /// The arguments are the key, the ID, and the commit record if that is proposed. The reply is
-    /// null if the transaction is aborted. Otherwise it is the commit record, or OK for its
-    /// proposer.
+    /// The arguments are the key, the ID, and the commit record if that is proposed. The reply is a
+    /// `StepResult.Decision`.
     static let spec = CommandSpec(
         "martlet.decide", arity: -3, group: .martlet, since: "0.2.0", flags: [.write],
         categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .access, .update])],
@@ -53,14 +52,19 @@ public enum TransactionDecision {
         ) { input throws(CommandFailure) in
             let hash = try input.hash() ?? .empty
             // With both, the commit record was never acknowledged, nor read by a quorum.
-            guard hash.field(named: abort) == nil else { return Outcome(.null) }
+            guard hash.field(named: abort) == nil else {
+                return Outcome(StepResult.Decision.aborted.reply)
+            }
             if let field = hash.field(named: commit) {
-                return Outcome(proposal == nil ? .bulk(field.value) : .ok)
+                let found: StepResult.Decision =
+                    proposal == nil ? .committed(record: field.value) : .accepted
+                return Outcome(found.reply)
             }
             let edit = HashEdit.set(
                 proposal == nil ? abort : commit, value: proposal ?? [],
                 deadline: .set(input.nowMs + keptMs))
-            return Outcome(proposal == nil ? .null : .ok, .edit(.hash([edit])))
+            let made: StepResult.Decision = proposal == nil ? .aborted : .accepted
+            return Outcome(made.reply, .edit(.hash([edit])))
         }
     }
 
@@ -88,8 +92,9 @@ public enum TransactionDecision {
     }
 
     /// The transactions that have a commit record.
-    public static func committed(in fields: [Reply]) -> [TransactionID] {
-        fields.compactMap { field in
+    public static func committed(in list: Reply) -> [TransactionID] {
+        guard case .array(let fields) = list else { return [] }
+        return fields.compactMap { field in
             guard case .bulk(let name) = field else { return nil }
             var reader = ByteReader(name)
             return (try? reader.readByte()) == commitTag ? try? TransactionID(from: &reader) : nil

@@ -5,36 +5,29 @@ public import MartletRecords
 /// What a `Transaction` asks of the coordinator of one of its keys.
 ///
 /// The coordinator keeps a *branch* for the key: its locks, and a private copy with the
-/// transaction's writes. docs/internals/transactions.md has the protocol.
+/// transaction's writes. `StepResult` has the results, and docs/internals/transactions.md the
+/// protocol.
 public final class TransactionStep: Sendable, Equatable {
     public enum Kind: Sendable, Equatable {
-        /// Lock and read the key. Replies OK.
+        /// Lock and read the key.
         ///
         /// - Parameter mayWait: whether to wait for another transaction, or to reply `busy`.
         case begin(leaseMs: UInt32, mayWrite: Bool, mayWait: Bool)
-        /// Run this on the branch. Replies with its reply, and the branch's flags.
+        /// Run this on the branch.
         ///
         /// - Parameter command: the name of the client's command that it is a part of.
         case run(Operation, command: String)
-        /// Replies with the record of the branch's writes: null for none, and 0 if it is too large.
-        /// If replicas have stored it as an intent, that reply is inside an array.
+        /// Make the record of the branch's writes, and store it as an intent if the ID uses those.
         case prepare
-        /// Store and replicate the branch, or without one the record. Replies 1 if that has ended a
-        /// branch, and 0 otherwise.
+        /// Store and replicate the branch, or without one the record.
         case commit(record: [UInt8]?)
-        /// Drop the branch. Replies 1 if there was one.
+        /// Drop the branch.
         ///
         /// - Parameter mayCommit: whether its record may still be stored through another node.
         case release(mayCommit: Bool)
-        /// Store and end these branches in one batch. Replies OK, or null without any effect unless
-        /// this shard is the only replica of them all.
+        /// Store and end these branches in one batch, if this shard is their only replica.
         case commitTogether([ObjectKey])
     }
-
-    /// The branch has writes.
-    public static let writesFlag: Int64 = 1
-    /// The branch has kept a later time than `nowMs`, which would revive what has expired.
-    public static let laterClockFlag: Int64 = 2
 
     /// Another transaction has the key.
     public static let busy = Reply.error("TXBUSY", .notDone, "another transaction has the key")
@@ -55,9 +48,7 @@ public final class TransactionStep: Sendable, Equatable {
         "DISKFULL", .notDone, "the disk is nearly full: only reads and deletes are accepted")
     public static let boundExceeded = Reply.error(
         "OOM", .notDone, "command not allowed while the keyspace or database exceeds 'size-max'")
-    /// The reply to a `commit` whose record is older than the purge watermark. It was either stored
-    /// and deleted since, or never stored.
-    public static let outdated = Reply.integer(-1)
+    public static let outdated = StepResult.Commit.outdated.reply
     /// The most bytes of records that a decision holds.
     public static let recordsSizeMax = 16 << 20
 

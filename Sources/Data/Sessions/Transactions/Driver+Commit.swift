@@ -38,10 +38,13 @@ extension Driver {
             case let keys = written + unwritten, let first = keys.first
         else { return commitReplicated() }
         // The only replica stores all keys in one batch.
-        send(.commitTogether(keys.map { group.keys.keys[$0] }), to: [first]) { [self] replies in
-            if case .null = replies[0] { return commitReplicated() }
-            guard let error = replies[0].errorLine else { return finish(\.result) }
-            if error.outcome == .notDone { fail(replies[0]) } else { end(replies[0]) }
+        let step = items(.commitTogether(keys.map { group.keys.keys[$0] }), on: [first])
+        desk.batches.send(step, for: sender) { [self] replies in
+            switch StepResult.CommitTogether.decode(replies[0]) {
+            case .success(.stored): finish(\.result)
+            case .success(.declined): commitReplicated()
+            case .failure(let failure): failure.isNotDone ? fail(failure) : end(failure.reply)
+            }
         }
     }
 
@@ -52,15 +55,15 @@ extension Driver {
         let read = unwritten
         guard id.usesIntents, hasStrictKey else {
             // One write is atomic.
-            return prepare(written.count > 1 ? written : [], releasing: read) { [self] replies in
-                if written.count > 1 { notePrepared(replies) } else { writeSeparately() }
+            return prepare(written.count > 1 ? written : [], releasing: read) { [self] results in
+                if written.count > 1 { notePrepared(results) } else { writeSeparately() }
             }
         }
         // A coordinator may not know that other replicas have dropped its locks. The release comes
         // second, since it could overtake their confirmation.
-        prepare(written + read, releasing: []) { [self] replies in
+        prepare(written + read, releasing: []) { [self] results in
             prepare([], releasing: read) { [self] _ in
-                if written.isEmpty { writeSeparately() } else { notePrepared(replies) }
+                if written.isEmpty { writeSeparately() } else { notePrepared(results) }
             }
         }
     }
@@ -68,20 +71,26 @@ extension Driver {
     /// - Parameter read: keys that must still be locked and unchanged. No more locks are taken, so
     ///   they can go.
     private func prepare(
-        _ prepared: [Int], releasing read: [Int], then next: @escaping ([Reply]) -> Void
+        _ prepared: [Int], releasing read: [Int],
+        then next: @escaping ([StepResult.Prepare]) -> Void
     ) {
         guard !prepared.isEmpty || !read.isEmpty else { return next([]) }
         for key in read { group.keys.values[key].isHeld = false }
         let releases = items(.release(mayCommit: false), on: read, validates: id.usesIntents)
         desk.batches.send(items(.prepare, on: prepared) + releases, for: sender) {
             [self] replies in
-            if let error = replies.prefix(prepared.count).first(where: \.isError) {
-                return fail(error)
+            var results: [StepResult.Prepare] = []
+            for reply in replies.prefix(prepared.count) {
+                switch StepResult.Prepare.decode(reply) {
+                case .success(let result): results.append(result)
+                case .failure(let failure): return fail(failure)
+                }
             }
             let areValid = zip(read, replies[prepared.count...]).allSatisfy {
-                $1 == .integer(1) || group.keys.values[$0].user < 0
+                StepResult.Release.decode($1) == .success(.released)
+                    || group.keys.values[$0].user < 0
             }
-            if areValid { next(replies) } else { fail(TransactionStep.lost) }
+            if areValid { next(results) } else { fail(.lost) }
         }
     }
 
@@ -92,17 +101,17 @@ extension Driver {
             items(.commit(record: nil), on: written) + items(.release(mayCommit: false), on: read),
             for: sender
         ) { [self] replies in
-            let failed = noteCommitted(written, replies)
+            let failed = noteCommitted(written, replies).failed
             guard let (_, first) = failed.first else { return finish(\.result) }
-            if written.count == 1, first.errorLine?.outcome == .notDone { return fail(first) }
+            if written.count == 1, first.isNotDone { return fail(first) }
             releaseAll { [self] in
                 finish { member in
                     guard
-                        let (_, error) = failed.first(where: {
+                        let (_, failure) = failed.first(where: {
                             group.spansKeys || $0.key == member.firstKey
                         })
                     else { return member.result }
-                    guard error.errorLine?.outcome == .notDone else { return error }
+                    guard failure.isNotDone else { return failure.reply }
                     member.transaction.restart()
                     return nil
                 }
@@ -110,32 +119,40 @@ extension Driver {
         }
     }
 
-    /// Returns the keys that have failed.
-    private func noteCommitted(_ keys: [Int], _ replies: [Reply]) -> [(key: Int, error: Reply)] {
-        for case (let key, .integer(1)) in zip(keys, replies) {
-            group.keys.values[key].isHeld = false
+    /// Takes the replies to the `commit` steps of these keys.
+    private func noteCommitted(_ keys: [Int], _ replies: [Reply])
+        -> (failed: [(key: Int, failure: StepFailure)], hasOutdated: Bool)
+    {
+        var (failed, hasOutdated) = ([(key: Int, failure: StepFailure)](), false)
+        for (key, reply) in zip(keys, replies) {
+            switch StepResult.Commit.decode(reply) {
+            case .success(.branchStored): group.keys.values[key].isHeld = false
+            case .success(.recordStored): break
+            case .success(.outdated): hasOutdated = true
+            case .failure(let failure): failed.append((key, failure))
+            }
         }
-        return zip(keys, replies).filter { $1.isError }
+        return (failed, hasOutdated)
     }
 
     // MARK: Two phases
 
     /// Records without an intent go into the decision: those of linearizable keys, and all below
     /// feature level 4.
-    private func notePrepared(_ replies: [Reply]) {
-        var (writes, size) = ([TransactionDecision.Write](), 0)
-        for (key, reply) in zip(written, replies) {
-            if case .array(let inner) = reply {
-                if case .bulk(let record) = inner.first { group.keys.values[key].record = record }
-            } else if case .bulk(let record) = reply {
+    private func notePrepared(_ results: [StepResult.Prepare]) {
+        var (writes, hasAllRecords) = ([TransactionDecision.Write](), true)
+        for (key, result) in zip(written, results) {
+            if case .record(let record) = result.writes {
                 group.keys.values[key].record = record
-                writes.append(.init(key: group.keys.keys[key], record: record))
-                size += record.count
-            } else {
-                size += TransactionStep.recordsSizeMax + 1
+                if !result.isReplicated {
+                    writes.append(.init(key: group.keys.keys[key], record: record))
+                }
+            } else if !result.isReplicated {
+                hasAllRecords = false
             }
         }
-        guard size > TransactionStep.recordsSizeMax else { return decide(writes) }
+        let size = writes.reduce(0) { $0 + $1.record.count }
+        if hasAllRecords, size <= TransactionStep.recordsSizeMax { return decide(writes) }
         guard group.members.count == 1 else { return dissolve() }
         guard mustBeAtomic else { return writeUndecided(.tooLarge) }
         end(
@@ -148,26 +165,30 @@ extension Driver {
     private func decide(_ writes: [TransactionDecision.Write]?, retries: Int = 0) {
         desk.batches.send([TransactionDecision.propose(writes, for: id)], for: sender) {
             [self] replies in
-            guard let error = replies[0].errorLine else {
-                // Its record may have reached a replica, which does no harm beside the abort
-                // record.
-                guard replies[0] != .null else { return fail(TransactionStep.lost) }
+            switch StepResult.Decision.decode(replies[0]) {
+            // Its record may have reached a replica, which does no harm beside the abort record.
+            case .success(.aborted): fail(.lost)
+            case .success(.accepted), .success(.committed):
                 if injected(.forgetsDecisionEarly) { return forgetDecisionAndWrite() }
-                return write(written, hasDecision: true)
+                write(written, hasDecision: true)
+            case .failure(let failure): noteUndecided(writes, failure, retries: retries)
             }
-            let isRefused = writes != nil && error.outcome == .notDone
-            // Only a failure during the commit can still leave a part of the transaction.
-            if isRefused, error.code == "NOQUORUM", !mustBeAtomic, !needsOtherRegions {
-                return writeUndecided(.noDecision)
-            }
-            guard retries >= Self.retriesMax else {
-                return decide(isRefused ? writes : nil, retries: retries + 1)
-            }
-            if isRefused {
-                fail(replies[0])
-            } else {
-                leaveToRecovery(.error(error.code, .unknown, error.message))
-            }
+        }
+    }
+
+    private func noteUndecided(
+        _ writes: [TransactionDecision.Write]?, _ failure: StepFailure, retries: Int
+    ) {
+        let isRefused = writes != nil && failure.isNotDone
+        // Only a failure during the commit can still leave a part of the transaction.
+        if isRefused, failure.cause == .noQuorum, !mustBeAtomic, !needsOtherRegions {
+            writeUndecided(.noDecision)
+        } else if retries < Self.retriesMax {
+            decide(isRefused ? writes : nil, retries: retries + 1)
+        } else if isRefused {
+            fail(failure)
+        } else {
+            leaveToRecovery(failure.clientError(.unknown))
         }
     }
 
@@ -184,20 +205,20 @@ extension Driver {
                     TransactionStep(id, .commit(record: group.keys.values[key].record))))
         }
         desk.batches.send(items, for: sender) { [self] replies in
-            let failed = noteCommitted(keys, replies)
+            let (failed, hasOutdated) = noteCommitted(keys, replies)
             // With a decision, its intents have held back the purge until it was stored.
-            if !hasDecision, replies.contains(TransactionStep.outdated) {
+            if !hasDecision, hasOutdated {
                 let error = Reply.error(
                     "TRYAGAIN", .unknown, "a write of the transaction came too late")
                 return releaseAll(mayCommit: true) { self.finish { _ in error } }
             }
-            guard let (_, first) = failed.first, let error = first.errorLine else {
+            guard let (_, first) = failed.first else {
                 if hasDecision { desk.janitor.forget(id) }
                 return releaseAll(mayCommit: true) { self.finish(\.result) }
             }
             let (rest, retries) = (failed.map(\.key), failed.count < keys.count ? 1 : retries + 1)
             if retries <= Self.overloadRetriesMax,
-                failed.contains(where: { $1.errorLine?.code == "OVERLOADED" })
+                failed.contains(where: { $1.cause == .overloaded })
             {
                 return desk.loop.after(ms: Self.overloadPauseMs) {
                     self.write(rest, hasDecision: hasDecision, retries: retries)
@@ -209,16 +230,14 @@ extension Driver {
             {
                 return write(rest, hasDecision: hasDecision, retries: retries)
             }
-            let code = first == TransactionStep.lost ? "TRYAGAIN" : error.code
             guard hasDecision else {
                 return releaseAll(mayCommit: true) {
-                    self.finish { _ in .error(code, .unknown, error.message) }
+                    self.finish { _ in first.clientError(.unknown) }
                 }
             }
             leaveToRecovery(
-                .error(
-                    code, .unknown,
-                    "the transaction is committed, and will be stored later: \(error.message)"))
+                first.clientError(
+                    .unknown, prefix: "the transaction is committed, and will be stored later: "))
         }
     }
 

@@ -8,6 +8,8 @@ internal import MartletRecords
 /// Taking locks. A driver waits for a key only if that sorts after all that it holds, which rules
 /// out deadlock. Other keys are tried, all at once.
 extension Driver {
+    private typealias BeginResult = Result<StepResult.Begin, StepFailure>
+
     /// After a conflict, keys are tried in ascending runs of this many, so that the next conflict
     /// undoes little.
     private static let runLength = 256
@@ -16,10 +18,10 @@ extension Driver {
 
     func waitInLine(for key: ObjectKey) {
         let keys = [group.index(of: key)]
-        begin(keys, mayWait: true) { [self] replies in
+        begin(keys, mayWait: true) { [self] results in
             desk.scheduler.endLine(
-                for: key, group, failures: replies[0].isError ? Self.weight(of: replies[0]) : 0)
-            if busyKeys(among: keys, replies) != nil { lockDeclared() }
+                for: key, group, failures: results[0].failure.map(Self.weight) ?? 0)
+            if busyKeys(among: keys, results) != nil { lockDeclared() }
         }
     }
 
@@ -64,8 +66,8 @@ extension Driver {
             }
         }
         release(tried[first...].filter { group.keys.values[$0].isHeld }) { [self] in
-            begin([keys[first]], mayWait: true) { [self] replies in
-                if busyKeys(among: [keys[first]], replies) != nil {
+            begin([keys[first]], mayWait: true) { [self] results in
+                if busyKeys(among: [keys[first]], results) != nil {
                     lockInOrder(keys[first...], triedCount: 1)
                 }
             }
@@ -100,17 +102,17 @@ extension Driver {
         }
         let missing = keys.filter { !exchange(&group.keys.values[$0].isHeld, with: true) }
         guard !missing.isEmpty else { return next([]) }
-        begin(missing, mayWait: false) { [self] replies in
-            busyKeys(among: missing, replies).map(next)
+        begin(missing, mayWait: false) { [self] results in
+            busyKeys(among: missing, results).map(next)
         }
     }
 
-    private func begin(_ keys: [Int], mayWait: Bool, done: @escaping ([Reply]) -> Void) {
+    private func begin(_ keys: [Int], mayWait: Bool, done: @escaping ([BeginResult]) -> Void) {
         if isLocal, !desk.planner.areLocal(keys.lazy.map { [group] in group.keys.keys[$0] }) {
             isLocal = false
             guard !hasBegun else {
                 return desk.loop.after(ms: 0) {
-                    done(keys.map { _ in TransactionStep.needsGlobalDecision })
+                    done(keys.map { _ in .failure(.needsGlobalDecision) })
                 }
             }
         }
@@ -132,28 +134,24 @@ extension Driver {
         desk.batches.send(
             items(.begin(leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait), on: keys),
             for: sender,
-            isPaced: keys.count > LongCommands.ofCommandMax * group.members.count, done: done)
+            isPaced: keys.count > LongCommands.ofCommandMax * group.members.count
+        ) { done($0.map(StepResult.Begin.decode)) }
     }
 
     /// Returns nil after ending the attempt.
-    private func busyKeys(among keys: [Int], _ replies: [Reply]) -> [Int]? {
+    private func busyKeys(among keys: [Int], _ results: [BeginResult]) -> [Int]? {
         waitingSinceNs = nil
-        var (busy, failure) = ([Int](), Reply?.none)
-        for (key, reply) in zip(keys, replies) where reply.isError {
-            let isRefused = [
-                TransactionStep.busy, TransactionStep.needsLog, TransactionStep.tooLarge,
-                TransactionStep.needsGlobalDecision,
-            ].contains(reply)
-            if isRefused { group.keys.values[key].isHeld = false }
-            if reply == TransactionStep.needsLog { loggedKey = group.keys.keys[key] }
-            if reply == TransactionStep.busy {
-                busy.append(key)
-            } else {
-                failure = failure ?? reply
+        var (busy, first) = ([Int](), StepFailure?.none)
+        for case (let key, .failure(let failure)) in zip(keys, results) {
+            // After any other failure the key may have a branch.
+            if [.busy, .needsLog, .tooLarge, .needsGlobalDecision].contains(failure.cause) {
+                group.keys.values[key].isHeld = false
             }
+            if failure.cause == .needsLog { loggedKey = group.keys.keys[key] }
+            if failure.cause == .busy { busy.append(key) } else { first = first ?? failure }
         }
-        guard let failure else { return busy }
-        if failure != TransactionStep.needsGlobalDecision, loggedKey == nil || id.isLinearizable {
+        guard let failure = first else { return busy }
+        if failure.cause != .needsGlobalDecision, loggedKey == nil || id.isLinearizable {
             fail(failure)
         } else if group.members.count == 1 {
             restart()

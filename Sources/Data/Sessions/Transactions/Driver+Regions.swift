@@ -37,7 +37,8 @@ extension Driver {
         guard !keys.isEmpty else { return next() }
         let items = keys.map { RequestBatches.Item(key: group.keys.keys[$0], operation: step) }
         desk.batches.send(items, for: sender) { [self] replies in
-            if let error = replies.first(where: \.isError) { fail(error) } else { next() }
+            let failure = replies.lazy.compactMap { StepResult.Prepare.decode($0).failure }.first
+            if let failure { fail(failure) } else { next() }
         }
     }
 }

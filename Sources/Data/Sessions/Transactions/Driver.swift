@@ -76,11 +76,6 @@ final class Driver {
         waitInLine(for: key)
     }
 
-    /// Sends the same step to each of the keys.
-    func send(_ kind: TransactionStep.Kind, to keys: [Int], done: @escaping ([Reply]) -> Void) {
-        desk.batches.send(items(kind, on: keys), for: sender, done: done)
-    }
-
     func items(_ kind: TransactionStep.Kind, on keys: [Int], validates: Bool = false)
         -> [RequestBatches.Item]
     {
@@ -156,7 +151,7 @@ final class Driver {
         case .outOfOrder: restart()
         case .separate(_, let reply?) where group.members.count == 1: end(reply)
         case .separate: dissolve()
-        case .finished where hasTwoClocks && !desk.isFollowing: fail(TransactionStep.lost)
+        case .finished where hasTwoClocks && !desk.isFollowing: fail(.lost)
         case .finished where balance?.mayCommit == false: end(TransactionStep.diskFull)
         case .finished:
             if group.startedCount < group.members.count { dismiss { _ in true } }
@@ -176,22 +171,21 @@ final class Driver {
         desk.batches.send(items, for: sender) { [self] replies in
             var (results, areDirty) = (replies, [Bool](repeating: false, count: calls.count))
             for index in calls.indices {
-                guard case .array(let parts) = replies[index], parts.count >= 2,
-                    case .integer(let flags) = parts[1]
-                else { return fail(replies[index]) }
-                let key = calls[index].key
-                balance?.note(parts[2...], of: key)
-                if flags & TransactionStep.laterClockFlag != 0, group.keys.values[key].isLockedLate
-                {
-                    hasTwoClocks = true
+                let result: StepResult.Run
+                switch StepResult.Run.decode(replies[index]) {
+                case .success(let success): result = success
+                case .failure(let failure): return fail(failure)
                 }
-                if flags & TransactionStep.writesFlag != 0 {
+                let key = calls[index].key
+                if let space = result.space { balance?.note(space, of: key) }
+                if result.hasLaterClock, group.keys.values[key].isLockedLate { hasTwoClocks = true }
+                if result.hasWrites {
                     areDirty[index] = true
                     if !exchange(&group.keys.values[key].isDirty, with: true) {
                         written.append(key)
                     }
                 }
-                results[index] = parts[0]
+                results[index] = result.output
             }
             run(results, areDirty: areDirty)
         }
@@ -216,35 +210,28 @@ final class Driver {
 
     // MARK: Failing
 
-    /// What an error counts towards `Transaction.failuresMax`.
-    static func weight(of error: Reply) -> Int {
+    /// What a failure counts towards `Transaction.failuresMax`.
+    static func weight(of failure: StepFailure) -> Int {
         // After a timeout the client has waited long enough for one more attempt at most.
-        error == TransactionStep.lost ? 1 : error.errorLine?.code == "NOQUORUM" ? 6 : 3
+        failure.cause == .lost ? 1 : failure.cause == .noQuorum ? 6 : 3
     }
 
     /// A step has failed before anything was committed.
-    func fail(_ error: Reply) {
-        if error == TransactionStep.tooLarge { return exceed(error) }
+    func fail(_ failure: StepFailure) {
+        if failure.cause == .tooLarge { return exceed(failure.reply) }
         // Each attempt of a very large transaction holds its loops for seconds.
-        let weight = Self.weight(of: error) + writtenSize >> 22
+        let weight = Self.weight(of: failure) + writtenSize >> 22
         for member in group.members { member.transaction.failures += weight }
         guard group.members.count == 1 else { return dissolve() }
-        let line = error.errorLine ?? ErrorLine("ERR", .notDone, "a malformed response")
-        if error == TransactionStep.unavailable {
-            return fallBack(.noQuorum, or: .error("NOQUORUM", .notDone, line.message))
-        }
-        if line.code == "DISKFULL", desk.featureLevel >= .diskReserve, balance == nil {
+        switch failure.cause {
+        case .unavailable: fallBack(.noQuorum, or: failure.clientError(.notDone))
+        case .diskFull where desk.featureLevel >= .diskReserve && balance == nil:
             balance = SpaceBalance()
-            return restart()
+            restart()
+        case .permanent: end(failure.clientError(.notDone))
+        case _ where group.first.failures <= Transaction.failuresMax: restart()
+        default: end(failure.clientError(.notDone))
         }
-        // A limit would be exceeded again.
-        guard
-            line.code == "ERR" || line.code == "OOM"
-                || group.first.failures > Transaction.failuresMax
-        else {
-            return restart()
-        }
-        end(.error(error == TransactionStep.lost ? "TRYAGAIN" : line.code, .notDone, line.message))
     }
 
     func exceed(_ error: Reply) {
@@ -309,7 +296,9 @@ final class Driver {
     func release(_ keys: [Int], mayCommit: Bool = false, then next: @escaping () -> Void) {
         guard !keys.isEmpty else { return next() }
         for key in keys { group.keys.values[key].isHeld = false }
-        send(.release(mayCommit: mayCommit), to: keys) { _ in next() }
+        desk.batches.send(items(.release(mayCommit: mayCommit), on: keys), for: sender) { _ in
+            next()
+        }
     }
 
     /// - Parameter reply: nil for a member that is to run again.

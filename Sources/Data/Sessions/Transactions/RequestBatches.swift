@@ -117,7 +117,7 @@ final class RequestBatches {
         batch.answeredCount += 1
         if reply.isError {
             if case .begin = batch.items[index].operation.transactionStep?.kind,
-                reply != TransactionStep.busy
+                StepFailure(reply).cause != .busy
             {
                 batch.answeredCount += batch.items.count - batch.sentCount
                 batch.sentCount = batch.items.count

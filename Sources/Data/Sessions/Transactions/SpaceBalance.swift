@@ -1,5 +1,4 @@
 internal import MartletCommands
-internal import MartletRESP
 
 /// Decides whether a transaction may add data below the disk floor.
 ///
@@ -16,15 +15,12 @@ struct SpaceBalance: Sendable {
     private var freed = 0
     private var needsReserve = false
 
-    /// - Parameter report: the end of a `run` step's reply: the branch's growth so far, and 1 if
-    ///   the step needed the reserve. Empty from an earlier release.
-    mutating func note(_ report: ArraySlice<Reply>, of key: Int) {
-        guard case .integer(let bytes) = report.first else { return }
-        let growth = Int(Int32(clamping: bytes))
+    mutating func note(_ space: StepResult.Run.Space, of key: Int) {
+        let growth = Int(Int32(clamping: space.growth))
         let earlier = growths.updateValue(growth, forKey: key) ?? 0
         added += max(growth, 0) - max(earlier, 0)
         freed += max(-growth, 0) - max(-earlier, 0)
-        if report.last == .integer(1) { needsReserve = true }
+        if space.needsReserve { needsReserve = true }
     }
 
     /// The factor allows for elements that take more room in another type of collection.

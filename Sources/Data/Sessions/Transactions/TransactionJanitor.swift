@@ -9,6 +9,8 @@ internal import MartletRecords
 /// Finishes the transactions that their drivers have left, and removes the decisions of finished
 /// ones. Any node may recover a transaction, any number of times. Confined to its loop.
 final class TransactionJanitor {
+    private typealias FailedRequest = (request: KeyRequest, failure: StepFailure)
+
     private struct Recovery {
         let id: TransactionID
         /// Whether this node is its driver and its commit record has all writes. The janitor then
@@ -110,10 +112,8 @@ final class TransactionJanitor {
             sweepDueNs =
                 failed.isEmpty
                 ? nil : nowNs + (1 + desk.random.next() % min(sweepFailures, 16)) * Self.pauseNs
-            for case .array(let fields) in lists {
-                for id in TransactionDecision.committed(in: fields)
-                where id.run >> 8 != lastID.run >> 8 { recover(id, isOwn: true) }
-            }
+            for id in lists.flatMap(TransactionDecision.committed)
+            where id.run >> 8 != lastID.run >> 8 { recover(id, isOwn: true) }
         }
     }
 
@@ -121,10 +121,11 @@ final class TransactionJanitor {
 
     private func decide(_ id: TransactionID) {
         desk.batches.send([TransactionDecision.propose(nil, for: id)]) { [self] replies in
-            guard case .bulk(let record) = replies[0],
+            let decision = StepResult.Decision.decode(replies[0])
+            guard case .success(.committed(let record)) = decision,
                 let writes = try? TransactionDecision.writes(in: record)
             else {
-                return endRecovery(of: id, hasFailed: replies[0].isError)
+                return endRecovery(of: id, hasFailed: decision.failure != nil)
             }
             let commits = (writes + desk.host.intents(of: id)).map {
                 KeyRequest(
@@ -138,7 +139,7 @@ final class TransactionJanitor {
 
     private func store(_ commits: [KeyRequest], of id: TransactionID, hasReadAll: Bool) {
         sendAll(commits) { [self] _, failed in
-            guard !failed.isEmpty, failed.allSatisfy({ $0.error == TransactionStep.lost }) else {
+            guard !failed.isEmpty, failed.allSatisfy({ $0.failure.cause == .lost }) else {
                 return endRecovery(of: id, hasFailed: !failed.isEmpty)
             }
             // These records are patches whose coordinators lack what they build on. If that is
@@ -183,12 +184,11 @@ final class TransactionJanitor {
     /// again for as long as some succeed. `done` gets the results in no particular order.
     private func sendAll(
         _ requests: [KeyRequest], after results: [Reply] = [],
-        done:
-            @escaping (_ results: [Reply], _ failed: [(request: KeyRequest, error: Reply)]) -> Void
+        done: @escaping (_ results: [Reply], _ failed: [FailedRequest]) -> Void
     ) {
         desk.batches.send(requests) { [self] replies in
             let (failed, results) = (
-                zip(requests, replies).filter { $1.isError },
+                zip(requests, replies).filter { $1.isError }.map { ($0, StepFailure($1)) },
                 results + replies.filter { !$0.isError }
             )
             guard !failed.isEmpty, failed.count < requests.count else {

@@ -19,7 +19,7 @@ extension Branch {
             request.operation.kind == .read,
             request.operation.workload(onValueOf: 1) > 0
         {
-            return .array([TransactionStep.repliesTooLarge, flags])
+            return runResult(TransactionStep.repliesTooLarge).reply
         }
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
@@ -64,11 +64,10 @@ extension Branch {
                 result = TransactionStep.repliesTooLarge
             }
         }
-        var parts = [result, flags]
-        if usesReserve {
-            parts += [.integer(Int64(growth)), .integer(needsReserve ? 1 : 0)]
-        }
-        return .array(parts)
+        let space =
+            usesReserve
+            ? StepResult.Run.Space(growth: growth, needsReserve: needsReserve) : nil
+        return runResult(result, space: space).reply
     }
 
     /// The record of a string holds all of it, whereas that of a large collection is a patch.
@@ -111,11 +110,12 @@ extension Branch {
 
     mutating func prepare() -> Reply {
         invariant(!isPrepared, "a branch was prepared twice")
-        guard hasWrites else { return .null }
+        guard hasWrites else { return StepResult.Prepare(.none).reply }
         guard let record = ReplicaStore.record(of: staged) else {
             return CoordinationError.unreadable
         }
         self.record = record
-        return record.count <= TransactionStep.recordsSizeMax ? .bulk(record) : .integer(0)
+        let fits = record.count <= TransactionStep.recordsSizeMax
+        return StepResult.Prepare(fits ? .record(record) : .tooLarge).reply
     }
 }

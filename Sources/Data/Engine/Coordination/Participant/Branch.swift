@@ -50,11 +50,10 @@ struct Branch: Sendable {
         if !hasLaterClock { nowMs = ms }
     }
 
-    /// What the reply to a `run` step says about it.
-    var flags: Reply {
-        .integer(
-            (hasWrites ? TransactionStep.writesFlag : 0)
-                | (hasLaterClock ? TransactionStep.laterClockFlag : 0))
+    /// The result of a `run` step whose operation has replied with `output`.
+    func runResult(_ output: Reply, space: StepResult.Run.Space? = nil) -> StepResult.Run {
+        StepResult.Run(
+            output: output, hasWrites: hasWrites, hasLaterClock: hasLaterClock, space: space)
     }
 
     var key: ObjectKey { staged.entry.key }

@@ -33,13 +33,14 @@ struct BranchHosts: Sendable {
         guard let step = request.operation.transactionStep else { return }
         switch step.kind {
         case .begin:
-            guard reply == .ok else { return }
+            guard case .success = StepResult.Begin.decode(reply) else { return }
             if hosts.count >= Self.countMax { hosts.removeAll() }
             hosts[request.key] = (step.id, node)
-        case .commit: if !reply.isError { forget(request) }
+        case .commit: if case .success = StepResult.Commit.decode(reply) { forget(request) }
         case .release: forget(request)
         case .run:
-            if reply.errorLine?.code == "DISKFULL" { fullUntilNs[node] = nowNs + Self.fullNs }
+            guard StepResult.Run.decode(reply).failure?.cause == .diskFull else { return }
+            fullUntilNs[node] = nowNs + Self.fullNs
         case .prepare, .commitTogether: break
         }
     }
