@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletRESP
 internal import MartletRecords
 
@@ -176,12 +177,17 @@ extension Driver {
         }
     }
 
+    /// Whether a decision fails with `unavailable` if a majority of its primaries is gone. Below
+    /// that level, a majority that is gone cannot be told from one that is slow.
+    private var reportsLostMajority: Bool { desk.featureLevel > .fourth }
+
     private func noteUndecided(
         _ writes: [TransactionDecision.Write]?, _ failure: StepFailure, retries: Int
     ) {
         let isRefused = writes != nil && failure.isNotDone
+        let lacksMajority = failure.cause == (reportsLostMajority ? .unavailable : .noQuorum)
         // Only a failure during the commit can still leave a part of the transaction.
-        if isRefused, failure.cause == .noQuorum, !mustBeAtomic, !needsOtherRegions {
+        if isRefused, lacksMajority, !mustBeAtomic, !needsOtherRegions {
             writeUndecided(.noDecision)
         } else if retries < Self.retriesMax {
             decide(isRefused ? writes : nil, retries: retries + 1)

@@ -21,8 +21,9 @@ final class SessionHarness: ClientHost {
         let session: ClientSession
     }
 
-    static func run(_ body: (SessionHarness) throws -> Void) throws {
-        let harness = SessionHarness()
+    static func run(level: FeatureLevel = .highest, _ body: (SessionHarness) throws -> Void) throws
+    {
+        let harness = SessionHarness(level: level)
         defer { harness.stop() }
         try body(harness)
     }
@@ -45,7 +46,13 @@ final class SessionHarness: ClientHost {
             settings: Consistency(r: 1, w: 1, timeoutMs: 1000), topology: topology),
         start: .init(at: loop.now, wasUnclean: false), random: SeededRandom(seed: 1))
 
-    private init() {
+    private init(level: FeatureLevel) {
+        topology = Topology.founded(
+            by: MemberDescription(
+                id: UniqueID(high: 0, low: 1),
+                addresses: MemberAddresses(peer: "a:1", client: "b:1", admin: "c:1"), zone: "z",
+                weight: 100),
+            clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64, featureLevel: level)
         var settings = SessionSettings()
         settings.consistencyMode = .available
         desk.configure(settings)
@@ -124,12 +131,7 @@ final class SessionHarness: ClientHost {
     // MARK: ClientHost
 
     let number = NodeNumber(rawValue: 1)
-    let topology = Topology.founded(
-        by: MemberDescription(
-            id: UniqueID(high: 0, low: 1),
-            addresses: MemberAddresses(peer: "a:1", client: "b:1", admin: "c:1"), zone: "z",
-            weight: 100),
-        clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64, featureLevel: .highest)
+    let topology: Topology
     let isEpochConfirmed = true
     let clockDefect: String? = nil
     var now: Now { loop.now }
