@@ -16,11 +16,15 @@ struct ScanCommands: CommandHandler {
     private let database: Database
     /// Takes the reply instead of the client, if a script has called the command.
     private let done: ((Reply) -> Void)?
+    private let probe: ScanCaller.Probe?
 
     init(session: ClientSession) { self.init(session: session, in: session.options.database) }
 
-    init(session: ClientSession, in database: Database, done: ((Reply) -> Void)? = nil) {
-        (self.session, self.database, self.done) = (session, database, done)
+    init(
+        session: ClientSession, in database: Database, probe: ScanCaller.Probe? = nil,
+        done: ((Reply) -> Void)? = nil
+    ) {
+        (self.session, self.database, self.probe, self.done) = (session, database, probe, done)
     }
 
     private func answer(_ reply: Reply) { (done ?? session.answer)(reply) }
@@ -134,7 +138,8 @@ struct ScanCommands: CommandHandler {
         case .read(var scan):
             // Any number of keys may be filtered out.
             if walking.filter != nil { scan.keysMax = .max }
-            desk.keyReader.read(scan, within: walking.runs, consistency) { answer in
+            let caller = ScanCaller(consistency: consistency, probe: probe)
+            desk.keyReader.read(scan, within: walking.runs, for: caller) { answer in
                 // Nobody listens any more.
                 guard !session.state.isGone else { return }
                 var answer = answer

@@ -37,28 +37,36 @@ public final class KeyReader {
         _ scan: PageScan, within runs: [ClosedRange<Position>]?, _ wanted: ConsistencyOverride,
         done: @escaping (ScanAnswer) -> Void
     ) {
-        guard let runs else { return readAll(scan, wanted, done: done) }
-        read(scan, within: runs, wanted, found: [], runsLeft: Self.runsMax, done: done)
+        read(scan, within: runs, for: ScanCaller(consistency: wanted), done: done)
+    }
+
+    func read(
+        _ scan: PageScan, within runs: [ClosedRange<Position>]?, for caller: ScanCaller,
+        done: @escaping (ScanAnswer) -> Void
+    ) {
+        guard let runs else { return readAll(scan, caller, done: done) }
+        read(scan, within: runs, caller, found: [], runsLeft: Self.runsMax, done: done)
     }
 
     /// Up to where the first replica's page ends.
     private func readAll(
-        _ scan: PageScan, _ wanted: ConsistencyOverride, retry: ScanRetry? = nil,
+        _ scan: PageScan, _ caller: ScanCaller, retry: ScanRetry? = nil,
         done: @escaping (ScanAnswer) -> Void
     ) {
         guard host.isEpochConfirmed else {
             return desk.loop.after(ms: Self.standingPauseMs) { [weak self] in
-                self?.readAll(scan, wanted, retry: retry, done: done)
+                self?.readAll(scan, caller, retry: retry, done: done)
             }
         }
-        let round = ScanRound(scan, wanted, desk.rules, own: host.number, host.topology) {
+        let round = ScanRound(scan, caller.consistency, desk.rules, own: host.number, host.topology)
+        {
             host.canReach($0)
         }
         let retry = retry ?? makeRetry()
-        ScanTask(round, wanted, desk) { [weak self] answer in
+        ScanTask(round, caller, desk) { [weak self] answer in
             guard let self, case .failed(let reply) = answer else { return done(answer) }
             let isRepeated = repeats(retry, after: reply) { [weak self] in
-                self?.readAll(scan, wanted, retry: $0, done: done)
+                self?.readAll(scan, caller, retry: $0, done: done)
             }
             if !isRepeated { done(answer) }
         }.begin()
@@ -84,7 +92,7 @@ public final class KeyReader {
 
     /// - Parameter found: in the runs before.
     private func read(
-        _ scan: PageScan, within runs: [ClosedRange<Position>], _ wanted: ConsistencyOverride,
+        _ scan: PageScan, within runs: [ClosedRange<Position>], _ caller: ScanCaller,
         found: [[UInt8]], runsLeft: Int, done: @escaping (ScanAnswer) -> Void
     ) {
         guard let run = runs.first(where: scan.positions.overlaps)?.clamped(to: scan.positions)
@@ -95,7 +103,7 @@ public final class KeyReader {
         }
         var part = scan
         part.positions = run
-        readAll(part, wanted) { [weak self] answer in
+        readAll(part, caller) { [weak self] answer in
             guard let self, case .page(var page) = answer else { return done(answer) }
             page.keys = found + page.keys
             guard page.next == nil, run.upperBound < scan.positions.upperBound else {
@@ -109,7 +117,7 @@ public final class KeyReader {
             }
             var rest = scan
             rest.positions = next...scan.positions.upperBound
-            read(rest, within: runs, wanted, found: page.keys, runsLeft: runsLeft - 1, done: done)
+            read(rest, within: runs, caller, found: page.keys, runsLeft: runsLeft - 1, done: done)
         }
     }
 

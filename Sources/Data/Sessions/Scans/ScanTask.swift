@@ -5,21 +5,31 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
+/// On whose behalf keys are scanned.
+struct ScanCaller {
+    /// Reads a key on which the replicas differ, and passes on the reply.
+    typealias Probe = (KeyRequest, _ done: @escaping (Reply) -> Void) -> Void
+
+    let consistency: ConsistencyOverride
+    /// Nil for a plain read, which waits for the key's lock. A caller that holds locks must not.
+    var probe: Probe?
+}
+
 /// Drives one page of a scan. Lives as long as something is under way for it.
 ///
 /// Confined to its shard.
 final class ScanTask {
     private var round: ScanRound
-    private let wanted: ConsistencyOverride
+    private let caller: ScanCaller
     private weak var desk: ClientDesk?
     private let done: (ScanAnswer) -> Void
 
     init(
-        _ round: ScanRound, _ wanted: ConsistencyOverride, _ desk: ClientDesk,
+        _ round: ScanRound, _ caller: ScanCaller, _ desk: ClientDesk,
         done: @escaping (ScanAnswer) -> Void
     ) {
         self.round = round
-        self.wanted = wanted
+        self.caller = caller
         self.desk = desk
         self.done = done
     }
@@ -47,13 +57,17 @@ final class ScanTask {
                 desk.ask(node, words, timeoutMs: timeoutMs) {
                     self.apply(.told(ScanAnswer($0), by: node))
                 }
-            case .look(let key):
-                let name = ObjectKey(key, in: round.scan.database)
-                desk.run(round.scan.probe, on: name, desk.rules.resolve(wanted, for: key)) {
-                    self.apply(.looked(at: key, $0))
-                }
+            case .look(let key): probe(key, desk) { self.apply(.looked(at: key, $0)) }
             case .end(let answer): done(answer)
             }
         }
+    }
+
+    private func probe(_ key: [UInt8], _ desk: ClientDesk, done: @escaping (Reply) -> Void) {
+        let request = KeyRequest(
+            key: key, operation: round.scan.probe, database: round.scan.database)
+        if let probe = caller.probe { return probe(request, done) }
+        let consistency = desk.rules.resolve(caller.consistency, for: key)
+        desk.run(request.operation, on: request.objectKey, consistency, done: done)
     }
 }

@@ -86,8 +86,9 @@ extension ScriptExecution {
         case .info, .scan, .keys, .randomKey, .dbSize:
             if let refusal = ClientSession.refusalBySize(of: words, id) { return .reply(refusal) }
             if id == .info { return .query { [desk] in desk.host.report(.info(words), done: $0) } }
-            return .query { [session, database] in
-                ScanCommands(session: session, in: database, done: $0).run(id, words, nil)
+            return .query { [session, database, probe] in
+                ScanCommands(session: session, in: database, probe: probe, done: $0)
+                    .run(id, words, nil)
             }
         case .pubsubChannels, .pubsubShardChannels, .pubsubNumSub, .pubsubShardNumSub,
             .pubsubNumPat:

@@ -18,6 +18,14 @@ final class ScriptExecution {
         case abort(Reply)
     }
 
+    /// A command without keys that the script waits for.
+    private struct Query {
+        /// The reads of a scan that are not sent yet.
+        var probes: [(request: KeyRequest, done: (Reply) -> Void)] = []
+        /// What takes the replies of those in flight.
+        var receivers: [(Reply) -> Void] = []
+    }
+
     /// How long it continues with calls that need no key, before other clients get a turn.
     private static let sliceNs: UInt64 = 500_000
     private static let logTextSizeMax = 4096
@@ -35,6 +43,7 @@ final class ScriptExecution {
     private var run: (any ScriptCoroutine)?
     /// The command on keys that the script waits for.
     private var command: CommandRun?
+    private var query: Query?
     /// Whether a call that can write or publish has succeeded.
     private var hasCalledWrite = false
     /// What the run is resumed with.
@@ -59,6 +68,7 @@ final class ScriptExecution {
     func advance(_ replies: [Reply], nowNs: UInt64) -> TransactionBodyStep {
         guard let run else { return begin(nowNs: nowNs) }
         var replies = replies
+        if query != nil, let step = continueQuery(exchange(&replies, with: [])) { return step }
         repeat {
             if let step = command?.advance(exchange(&replies, with: [])) {
                 guard case .finished(let result) = step else { return step }
@@ -109,9 +119,11 @@ final class ScriptExecution {
             case .reply(let result): deliver(result)
             case .run(let next): command = next
             case .abort(let error): return .aborted(error)
-            case .query(let query):
+            case .query(let start):
+                query = Query()
                 transaction.suspend()
-                query { [weak self] result in
+                start { [weak self] result in
+                    self?.query = nil
                     self?.deliver(result)
                     self?.transaction.wake()
                 }
@@ -119,6 +131,25 @@ final class ScriptExecution {
             }
         }
         return nil
+    }
+
+    /// Makes a scan's reads requests of the transaction. A plain read would wait for the script's
+    /// own locks, or for a script that waits for those.
+    var probe: ScanCaller.Probe {
+        { [weak self] request, done in
+            self?.query?.probes.append((request, done))
+            self?.transaction.wake()
+        }
+    }
+
+    /// Takes the replies to the query's probes. Returns nil if the query has ended.
+    private func continueQuery(_ replies: [Reply]) -> TransactionBodyStep? {
+        for (done, reply) in zip(query?.receivers ?? [], replies) { done(reply) }
+        guard let probes = query?.probes else { return nil }
+        query = Query(receivers: probes.map(\.done))
+        guard probes.isEmpty else { return .requests(probes.map(\.request), command: "scan") }
+        transaction.suspend()
+        return .later
     }
 
     /// The script's writes are committed, so its error must not make a client send it again.
