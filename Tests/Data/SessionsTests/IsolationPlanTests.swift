@@ -43,19 +43,20 @@ import Testing
     private static func plan(
         _ lines: [String], watching: [String] = [], mode: ConsistencyMode = .ordered,
         level: FeatureLevel = .collections
-    ) -> BlockPlan {
+    ) -> BlockPlanner.Verdict {
         let commands = lines.map(words).map {
             QueuedTransaction.Command(
                 $0, CommandUse(in: ArgumentList($0))?.spec.id, .interpret(arguments: $0)
             ) { _ in false }
         }
-        let watches = watching.map { (TransactionKey(Array($0.utf8), in: .zero), Int64(0)) }
-        return BlockPlan(
-            BlockPlan.Input(commands: commands, watches: watches),
+        let watches = watching.map {
+            WatchedKey(key: TransactionKey(Array($0.utf8), in: .zero), version: 0)
+        }
+        return BlockPlanner(commands: commands, watches: watches).plan(
             RequestPlanner(hasLinearizableKeys: mode == .linearizable, level: level) { _ in mode })
     }
 
-    private static func describe(_ plan: BlockPlan) -> String {
+    private static func describe(_ plan: BlockPlanner.Verdict) -> String {
         switch plan {
         case .refused: return "refused"
         case .inParts: return "in parts"
@@ -64,7 +65,9 @@ import Testing
                 switch $0 {
                 case .command(let place): "\(place)"
                 case .transaction(let part): "\(part.places)"
-                case .slots: "slots"
+                case .slots(let groups): "slots\(groups)"
+                case .guardedSlot(let places, _): "guarded\(places)"
+                case .check: "check"
                 }
             }.joined(separator: " ")
         }
@@ -140,7 +143,7 @@ import Testing
         for spec in Self.specs where !spec.flags.contains(.noMulti) {
             for line in Self.lines(of: spec) {
                 for lines in [[line, "incr x", "incr y"], ["incr x", line, "incr y"]] {
-                    let script: TransactionScript
+                    let script: ExecPlan
                     switch Self.plan(lines, watching: ["x"], mode: mode) {
                     case .whole(let whole): script = whole
                     case .inParts(let parts, _, _):
@@ -187,6 +190,20 @@ import Testing
         let lines = block.split(separator: "; ").map(String.init)
         #expect(Self.describe(Self.plan(lines)) == plain)
         #expect(Self.describe(Self.plan(lines, watching: ["a"])) == watched)
+    }
+
+    @Test(arguments: [
+        ("set a 1; get {a}x", "guarded[0, 1]", "guarded[0, 1]"),
+        ("set b 1", "guarded[0]", "check slots[[0]]"),
+        ("set b 1; set a 1; get b", "slots[[0, 2], [1]]", "guarded[1] slots[[0, 2]]"),
+        ("ping; set a 1", "0 slots[[1]]", "guarded[1] 0"),
+        ("dbsize; set a 1", "0 slots[[1]]", "check 0 slots[[1]]"),
+        ("get a; mget a b; get a", "slots[[0]] 1 slots[[2]]", "guarded[0] 1 slots[[2]]"),
+    ])
+    func `available keys run slot by slot`(block: String, plain: String, watched: String) {
+        let lines = block.split(separator: "; ").map(String.init)
+        #expect(Self.describe(Self.plan(lines, mode: .available)) == plain)
+        #expect(Self.describe(Self.plan(lines, watching: ["a"], mode: .available)) == watched)
     }
 
     @Test func `size does not weaken WATCH or a linearizable key`() {

@@ -9,7 +9,7 @@ internal import MartletRESP
 /// `MULTI`, `EXEC`, `DISCARD` and `WATCH`.
 ///
 /// Commands are kept in their own words until `EXEC`, which waits for all before it and lets
-/// nothing after it overtake. `BlockPlan` says how they run.
+/// nothing after it overtake. `BlockPlanner` says how they run.
 struct TransactionCommands: CommandHandler {
     let session: ClientSession
 
@@ -123,7 +123,8 @@ struct TransactionCommands: CommandHandler {
         if let large = keys.first(where: { $0.count > KeyRequest.keySizeMax }) {
             return answer(.error("ERR key of \(large.count) bytes is too large"))
         }
-        state.execution = TransactionExecution(watching: keys)
+        state.execution = TransactionExecution(
+            watching: keys.map { TransactionKey($0, in: session.options.database) })
         leaveCommand()
         for key in keys { submitPart(KeyRequest(key: key, operation: .version)) }
         goOn()
@@ -138,7 +139,8 @@ struct TransactionCommands: CommandHandler {
     /// Returns false for any other.
     func executePipelined() -> Bool {
         guard let queued = state.queued, state.watches.isEmpty, session.mayPipelineTransactions,
-            let part = BlockPlan.onlyPart(of: queued, in: session.options.database, desk.planner),
+            let part = BlockPlanner.onlyPart(
+                of: queued, in: session.options.database, desk.planner),
             permitted(queued.commands, isNoted: false).denials.isEmpty
         else { return false }
         state.forget(desk.node)
@@ -159,45 +161,59 @@ struct TransactionCommands: CommandHandler {
                 .error("EXECABORT Transaction discarded because of previous errors."))
         }
         let (commands, denials) = permitted(queued.commands)
-        let block = BlockPlan.Input(
-            commands: commands,
-            watches: watched.map { (TransactionKey($0.key, in: $1), $0.version) },
-            size: queued.size, database: session.options.database, consistency: consistency)
-        let script: TransactionScript
-        switch BlockPlan(block, desk.planner, isCutOff: { session.isCutOff($0) }) {
+        let block = BlockPlanner(
+            commands: commands, watches: watched, size: queued.size,
+            database: session.options.database, consistency: consistency)
+        let plan: ExecPlan
+        switch block.plan(desk.planner, isCutOff: { session.isCutOff($0) }) {
         case .refused(let error): return answer(error)
-        case .whole(let whole): script = whole
+        case .whole(let whole): plan = whole
         case .inParts(let parts, let fallback, let reason):
             session.noteNotAtomic(fallback, reason: reason)
-            script = parts
+            plan = parts
         }
-        state.execution = TransactionExecution(commands, size: queued.memorySize, script)
+        state.execution = TransactionExecution(commands, size: queued.memorySize, plan)
         state.execution?.denials = denials
         state.execution?.words = words
         session.trackReadsOfBlock()
         leaveCommand()
-        if script.isOneSlot {
-            begin(Array(commands.indices), watches: watched.map(\.watch), .whole)
-        } else if !script.guarded.isEmpty {
-            begin(script.guarded, watches: watched.map(\.watch), .guarded(script.guarded))
-        } else if script.listings == nil {
-            for (watch, database) in watched {
-                state.execution?.expect(.unchanged(watch.version))
-                submitPart(KeyRequest(key: watch.key, operation: .version, database: database))
-            }
-        }
         goOn()
     }
 
-    private func begin(_ part: AtomicBlock.Part) {
+    private func begin(_ step: ExecPlan.Step, of commands: [QueuedTransaction.Command]) {
+        switch step {
+        case .transaction(let part): begin(part)
+        case .command(let place):
+            state.execution?.expect(.command(place))
+            let words = commands[place].words
+            session.perform(.interpret(arguments: words), ArgumentList(words))
+        case .slots(let groups):
+            for places in groups {
+                state.execution?.expect(.commands(places))
+                submitSlot(places.map { commands[$0] })
+            }
+        case .guardedSlot(let places, let watches):
+            state.execution?.expect(.guarded(places))
+            submitSlot(places.map { commands[$0] }, watches: watches)
+        case .check(let watches):
+            for watch in watches {
+                state.execution?.expect(.unchanged(watch.version))
+                submitPart(
+                    KeyRequest(
+                        key: watch.key.bytes, operation: .version, database: watch.key.database))
+            }
+        }
+    }
+
+    private func begin(_ part: ExecPlan.Part) {
         let size = state.execution?.bytes ?? 0
-        state.execution?.expect(part.isFirst ? .guarded(part.places) : .slot(part.places))
+        state.execution?.expect(part.isFirst ? .guarded(part.places) : .commands(part.places))
         // An earlier command of the block has set it.
         session.pending.command = nil
         session.start(transaction(part, size: size, strictest(part.settings)), .none, bytes: 0)
     }
 
-    private func transaction(_ part: AtomicBlock.Part, size: Int, _ wanted: ConsistencyOverride?)
+    private func transaction(_ part: ExecPlan.Part, size: Int, _ wanted: ConsistencyOverride?)
         -> Transaction
     {
         let scripts = part.hasScripts ? ScriptTransaction(session) : nil
@@ -259,9 +275,7 @@ struct TransactionCommands: CommandHandler {
                 session.noteSlow(running)
                 if desk.isMonitored { publish(running) }
                 session.pending.command = running.command
-                if let versions = running.versions {
-                    state.watches += versions.map { ($0, session.options.database) }
-                }
+                if let versions = running.versions { state.watches += versions }
                 if running.commands.count >= QueuedTransaction.largeMin {
                     desk.node.discard(running)
                 }
@@ -271,15 +285,7 @@ struct TransactionCommands: CommandHandler {
             // Moved, since a second reference would copy all replies at each step.
             let (step, commands) = (running.nextStep(), running.commands)
             state.execution = consume running
-            switch step {
-            case .slots(let slots): for slot in slots { begin(slot.commands, .slot(slot.commands)) }
-            case .transaction(let part): begin(part)
-            case .command(let index):
-                state.execution?.expect(.command(index))
-                let words = commands[index].words
-                session.perform(.interpret(arguments: words), ArgumentList(words))
-            case nil: break
-            }
+            if let step { begin(step, of: commands) }
         }
     }
 
@@ -290,24 +296,15 @@ struct TransactionCommands: CommandHandler {
     }
 
     /// Hands commands on keys of one slot to their coordinator.
-    private func begin(
-        _ indices: [Int], watches: [SlotTransaction.Watch] = [],
-        _ expected: TransactionExecution.Expected
-    ) {
-        guard let commands = state.execution?.commands, let first = indices.first,
-            let key = CommandTable.keys(in: commands[first].words).first
-        else { return }
+    private func submitSlot(_ commands: [QueuedTransaction.Command], watches: [WatchedKey] = []) {
         let transaction = SlotTransaction(
-            watches: watches,
-            commands: indices.map { index in
-                SlotTransaction.Command(
-                    words: commands[index].words, quorums: quorums(commands[index]))
-            })
-        state.execution?.expect(expected)
+            watches: watches.map { .init(key: $0.key.bytes, version: $0.version) },
+            commands: commands.map { .init(words: $0.words, quorums: quorums($0)) })
         let narrowest = desk.rules.narrowest {
-            watches.map(\.key) + transaction.commands.flatMap { CommandTable.keys(in: $0.words) }
+            watches.map(\.key.bytes) + commands.flatMap { CommandTable.keys(in: $0.words) }
         }
-        submitPart(KeyRequest(key: narrowest ?? key, operation: .transaction(transaction)))
+        let key = narrowest ?? CommandTable.keys(in: commands[0].words)[0]
+        submitPart(KeyRequest(key: key, operation: .transaction(transaction)))
     }
 
     private func submitPart(_ request: KeyRequest) {

@@ -4,28 +4,12 @@ internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
-/// The commands of a `MULTI` block as a transaction, and the steps around it.
+/// Arranges a `MULTI` block as a transaction and the steps around it, for `BlockPlanner`.
 ///
 /// All commands on keys form one transaction. A command without keys runs after it, or before it if
 /// it comes first or the transaction needs its effect. Only where neither order gives the right
 /// result, as for `FLUSHDB` between two writes, is the block split.
 struct AtomicBlock {
-    /// The commands of one transaction.
-    struct Part {
-        var places: [Int] = []
-        var items: [CommandList.Item] = []
-        var hasScripts = false
-        /// May repeat some.
-        var keys: [ObjectKey] = []
-        var mayWrite = false
-        var watches: [(key: TransactionKey, version: Int64)] = []
-        /// The `CONSISTENCY` settings of its commands. It runs at the highest of them.
-        var settings: [ConsistencyOverride] = []
-        /// Whether no earlier step has an effect, so that its failure is the reply to `EXEC`.
-        var isFirst = true
-        var mayRunUnprotected = false
-    }
-
     /// The commands that wait for the end of the current part.
     private struct Deferred {
         var places: [Int] = []
@@ -36,16 +20,13 @@ struct AtomicBlock {
         var causalKeys: Set<TransactionKey> = []
     }
 
-    private(set) var steps: [TransactionScript.Step] = []
-    private(set) var listings: DeferredListings
+    private(set) var plan: ExecPlan
     /// Whether some commands on keys run outside the first transaction.
     private(set) var isSplit = false
-    /// Whether one of those may write.
-    private(set) var writesOutside = false
 
     private let commands: [QueuedTransaction.Command]
     private var mayRunUnprotected: Bool
-    private var part = Part()
+    private var part = ExecPlan.Part()
     private var deferred = Deferred()
     private var setting: ConsistencyOverride
     private var keys: Set<TransactionKey>
@@ -53,10 +34,10 @@ struct AtomicBlock {
 
     /// Nil if there are too many keys, or a key of a command such as `DPUT` is also watched or used
     /// by another kind of command.
-    init?(_ block: BlockPlan.Input, keysMax: Int, mayRunUnprotected: Bool) {
+    init?(_ block: BlockPlanner, keysMax: Int, mayRunUnprotected: Bool) {
         (commands, setting) = (block.commands, block.consistency)
         self.mayRunUnprotected = mayRunUnprotected
-        listings = DeferredListings(commandCount: commands.count)
+        plan = ExecPlan(commandCount: commands.count)
         keys = Set(block.watches.map(\.key))
         (part.watches, part.keys) = (block.watches, block.watches.map(\.key.objectKey))
         for (place, database) in block.databases.enumerated() {
@@ -89,7 +70,7 @@ struct AtomicBlock {
             guard let run = CommandRun(invocation, named: name, in: database) else {
                 deferred.places.append(place)
                 deferred.causalKeys.formUnion(named)
-                (isSplit, writesOutside) = (true, writesOutside || mayWrite)
+                noteSplit(mayWrite: mayWrite)
                 return keys.isDisjoint(with: named)
             }
             item = .command(run)
@@ -106,8 +87,8 @@ struct AtomicBlock {
             ? named.contains { deferred.flushed.contains($0.database) } : !deferred.flushed.isEmpty
         if isFlushed { endPart() }
         if let script, script.source != .body { provideCode() }
-        if hasTransaction { (isSplit, writesOutside) = (true, writesOutside || mayWrite) }
-        if mayWrite { listings.probe(named, before: place, in: &part) }
+        if hasTransaction { noteSplit(mayWrite: mayWrite) }
+        if mayWrite { plan.listings.probe(named, before: place, in: &part) }
         if let script { (item, part.hasScripts) = (.script(script), true) }
         if part.settings.last != setting { part.settings.append(setting) }
         part.places.append(place)
@@ -118,14 +99,20 @@ struct AtomicBlock {
         return true
     }
 
+    /// A command on keys runs outside the first transaction.
+    private mutating func noteSplit(mayWrite: Bool) {
+        isSplit = true
+        if mayWrite { plan.writesUnguarded = true }
+    }
+
     private mutating func addKeyless(_ id: CommandID, _ place: Int, in database: Database) {
         let words = commands[place].words
         // It has no effect, so it can run before the watched keys are checked.
         if id.observesKeyspace, part.places.isEmpty, deferred.places.isEmpty {
-            return steps.append(.command(place))
+            return plan.steps.append(.command(place))
         }
         deferred.places.append(place)
-        listings.add(words, at: place, in: database)
+        plan.listings.add(words, at: place, in: database)
         if id.changesCode { deferred.code.append(place) }
         if CommandTable.spec(id).writesEveryKey {
             deferred.flushed.formUnion(id == .flushDB ? [database] : Database.allCases)
@@ -144,9 +131,9 @@ struct AtomicBlock {
             commands[place].id.map { $0.publishes || Self.unrelated.contains($0) } ?? true
         }
         guard part.watches.isEmpty, !all.allSatisfy(mayWait) else { return }
-        steps += all.filter { commands[$0].id?.publishes != true }.map { .command($0) }
+        plan.steps += all.filter { commands[$0].id?.publishes != true }.map { .command($0) }
         deferred = Deferred(places: all.filter { commands[$0].id?.publishes == true })
-        listings.endPart(&part)
+        plan.listings.endPart(&part)
         part.isFirst = false
     }
 
@@ -159,21 +146,21 @@ struct AtomicBlock {
         // A script that is loaded for a discarded block does no harm.
         let onlyLoads = deferred.code.allSatisfy { commands[$0].id == .scriptLoad }
         guard onlyLoads || part.watches.isEmpty && !part.hasScripts else { return endPart() }
-        steps += deferred.code.map { .command($0) }
+        plan.steps += deferred.code.map { .command($0) }
         deferred.places.removeAll(where: Set(deferred.code).contains)
         deferred.code = []
         part.isFirst = part.isFirst && onlyLoads
     }
 
     private mutating func endPart() {
-        listings.endPart(&part)
+        plan.listings.endPart(&part)
         part.mayRunUnprotected = mayRunUnprotected
         if !part.places.isEmpty || !part.watches.isEmpty {
-            steps.append(.transaction(part))
+            plan.steps.append(.transaction(part))
             hasTransaction = true
         }
-        steps += deferred.places.map { .command($0) }
-        (part, deferred) = (Part(isFirst: false), Deferred())
+        plan.steps += deferred.places.map { .command($0) }
+        (part, deferred) = (ExecPlan.Part(isFirst: false), Deferred())
     }
 }
 

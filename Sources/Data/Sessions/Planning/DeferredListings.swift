@@ -45,7 +45,7 @@ struct DeferredListings {
     }
 
     mutating func probe(
-        _ keys: [TransactionKey], before place: Int, in part: inout AtomicBlock.Part
+        _ keys: [TransactionKey], before place: Int, in part: inout ExecPlan.Part
     ) {
         for key in keys where listings.contains(where: { $0.database == key.database }) {
             let before = probe(key, in: &part)
@@ -53,13 +53,13 @@ struct DeferredListings {
         }
     }
 
-    mutating func endPart(_ part: inout AtomicBlock.Part) {
+    mutating func endPart(_ part: inout ExecPlan.Part) {
         for index in writes.indices { writes[index].after = probe(writes[index].key, in: &part) }
         ended += listings.map { ($0, writes) }
         (listings, writes) = ([], [])
     }
 
-    private mutating func probe(_ key: TransactionKey, in part: inout AtomicBlock.Part) -> Int {
+    private mutating func probe(_ key: TransactionKey, in part: inout ExecPlan.Part) -> Int {
         let request = KeyRequest(key: key.bytes, operation: Operation("EXISTS"))
         guard let run = CommandRun(.key(request), named: "exists", in: key.database) else {
             fatalError("EXISTS cannot run in a transaction")

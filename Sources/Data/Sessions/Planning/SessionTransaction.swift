@@ -1,13 +1,18 @@
 internal import MartletCommands
-internal import MartletPlacement
 internal import MartletRESP
+
+/// A key of `WATCH`, and the version that it had then.
+struct WatchedKey {
+    let key: TransactionKey
+    let version: Int64
+}
 
 /// What a client has said since `MULTI`, what it watches, and what is being carried out of it.
 struct SessionTransaction {
     /// What was said since `MULTI`.
     var queued: QueuedTransaction?
-    var watches: [(watch: SlotTransaction.Watch, database: Database)] = [] {
-        didSet { watchedBytes = watches.reduce(0) { $0 + $1.watch.key.count + 64 } }
+    var watches: [WatchedKey] = [] {
+        didSet { watchedBytes = watches.reduce(0) { $0 + $1.key.bytes.count + 64 } }
     }
     private var watchedBytes = 0
     /// An `EXEC` or `WATCH` that goes on: it gets the replies.

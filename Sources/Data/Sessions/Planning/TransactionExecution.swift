@@ -6,26 +6,22 @@ internal import MartletRESP
 struct TransactionExecution {
     /// What the next reply is about.
     enum Expected {
-        /// The one reply of a transaction on one slot, which is the client's.
-        case whole
         /// An array for the commands in these places.
-        case slot([Int])
+        case commands([Int])
         /// The same for the step that checks the watched keys. Anything else ends the block.
         case guarded([Int])
         case command(Int)
         /// A watched key, which must still have this version.
         case unchanged(Int64)
         /// A key that is to be watched.
-        case version(key: [UInt8])
+        case version(TransactionKey)
     }
 
     let commands: [QueuedTransaction.Command]
     /// How long each has taken, with those that were carried out beside it.
     private(set) var durationsNs: [UInt64]
-    private let script: TransactionScript
+    private let plan: ExecPlan
     private var stepsBegun = 0
-    /// Of the step that is next.
-    private var slotsBegun = 0
     private var replies: [Reply]
     private var expected: [Expected] = []
     private var answered = 0
@@ -36,7 +32,7 @@ struct TransactionExecution {
     /// What the client gets; nil while that is not known.
     private(set) var result: Reply?
     /// The keys that a `WATCH` has looked at.
-    private(set) var versions: [SlotTransaction.Watch]?
+    private(set) var versions: [WatchedKey]?
     /// What the answer is counted for: its parts are no commands of the client.
     var command: CommandID?
     /// The `EXEC` as the client wrote it; empty for a `WATCH`.
@@ -57,60 +53,32 @@ struct TransactionExecution {
         return .array(all + rest)
     }
 
-    init(_ commands: [QueuedTransaction.Command], size: Int, _ script: TransactionScript) {
-        self.commands = commands
-        self.script = script
-        let count = script.listings?.replyCount ?? commands.count
-        replies = [Reply](repeating: .null, count: count)
-        durationsNs = [UInt64](repeating: 0, count: count)
-        bytes = size
-        baseBytes = size
-        // It is begun as a whole.
-        if script.isOneSlot { stepsBegun = 1 }
+    init(_ commands: [QueuedTransaction.Command], size: Int, _ plan: ExecPlan) {
+        (self.commands, self.plan, bytes, baseBytes) = (commands, plan, size, size)
+        replies = [Reply](repeating: .null, count: plan.listings.replyCount)
+        durationsNs = [UInt64](repeating: 0, count: plan.listings.replyCount)
     }
 
-    init(watching keys: [[UInt8]]) {
-        commands = []
-        script = TransactionScript([], watched: [])
-        replies = []
-        durationsNs = []
-        (bytes, baseBytes) = (0, 0)
-        versions = []
-        expected = keys.map { .version(key: $0) }
+    init(watching keys: [TransactionKey]) {
+        self.init([], size: 0, ExecPlan(commandCount: 0))
+        (versions, expected) = ([], keys.map { .version($0) })
     }
 
-    var writesKeyByKey: Bool {
-        commands.contains(where: \.mayWrite)
-            && !script.steps.contains { if case .transaction = $0 { true } else { false } }
-    }
+    var writesKeyByKey: Bool { commands.contains(where: \.mayWrite) && !plan.hasTransaction }
 
     mutating func expect(_ next: Expected) { expected.append(next) }
 
     /// The next step, once all replies are there; without any left there is a result.
-    mutating func nextStep() -> TransactionScript.Step? {
-        guard stepsBegun < script.steps.count else {
-            script.listings?.correct(&replies)
+    mutating func nextStep() -> ExecPlan.Step? {
+        guard stepsBegun < plan.steps.count else {
+            plan.listings.correct(&replies)
             replies.removeLast(replies.count - commands.count)
             result = versions == nil ? .array(replies) : .ok
             return nil
         }
-        let step = script.steps[stepsBegun]
-        if case .slots(let slots) = step {
-            let rest = slots[slotsBegun...]
-            if rest.count > Self.slotsMax {
-                slotsBegun += Self.slotsMax
-                return .slots(Array(rest.prefix(Self.slotsMax)))
-            }
-            slotsBegun = 0
-            stepsBegun += 1
-            return .slots(Array(rest))
-        }
         stepsBegun += 1
-        return step
+        return plan.steps[stepsBegun - 1]
     }
-
-    /// Slots whose commands are under way side by side: half of what a pipeline may have.
-    private static let slotsMax = 512
 
     /// - Parameter ns: how long it has taken.
     mutating func noteReply(_ reply: Reply, ns: UInt64) {
@@ -119,35 +87,23 @@ struct TransactionExecution {
         let size = reply.memorySize
         // The coordinator of one slot has kept the same bound.
         let isTooMuch =
-            !script.isOneSlot && bytes - baseBytes + size > TransactionStep.repliesBytesMax
+            !plan.isOneSlot && bytes - baseBytes + size > TransactionStep.repliesBytesMax
         if isTooMuch, !replies.isEmpty, !reply.isError {
             reply = TransactionStep.repliesTooLarge
         } else {
             bytes += size
         }
         switch expected[answered] {
-        case .whole: for place in durationsNs.indices { durationsNs[place] = ns }
-        case .slot(let places), .guarded(let places):
-            for place in places { durationsNs[place] = ns }
-        case .command(let place): durationsNs[place] = ns
-        case .unchanged, .version: break
-        }
-        switch expected[answered] {
-        // A reply that has come from another node does not tell one kind of null from the other.
-        case .whole: result = reply == .null ? .nullArray : reply
-        case .slot(let places):
-            guard case .array(let parts) = reply, parts.count == places.count else {
+        case .commands(let places):
+            if !distribute(reply, to: places, ns: ns) {
                 for place in places { replies[place] = reply }
-                return
             }
-            for (place, part) in zip(places, parts) { replies[place] = part }
         case .guarded(let places):
-            if case .array(let parts) = reply, parts.count == places.count {
-                for (place, part) in zip(places, parts) { replies[place] = part }
-            } else {
+            // A reply from another node does not tell one kind of null from the other.
+            if !distribute(reply, to: places, ns: ns) {
                 result = reply == .null ? .nullArray : reply
             }
-        case .command(let place): replies[place] = reply
+        case .command(let place): (replies[place], durationsNs[place]) = (reply, ns)
         case .unchanged(let version):
             guard !WatchVersion.isUnchanged(since: version, reply) else { break }
             result = reply.isError ? reply : .nullArray
@@ -157,7 +113,15 @@ struct TransactionExecution {
                 versions = nil
                 return
             }
-            versions?.append(SlotTransaction.Watch(key: key, version: version))
+            versions?.append(WatchedKey(key: key, version: version))
         }
+    }
+
+    /// Returns false unless `reply` has an element for each place.
+    private mutating func distribute(_ reply: Reply, to places: [Int], ns: UInt64) -> Bool {
+        for place in places { durationsNs[place] = ns }
+        guard case .array(let parts) = reply, parts.count == places.count else { return false }
+        for (place, part) in zip(places, parts) { replies[place] = part }
+        return true
     }
 }

@@ -125,7 +125,7 @@ struct CommandList: TransactionBody {
     private static let batchMax = 512
 
     private let items: [Item]
-    private let watches: [(key: TransactionKey, version: Int64)]
+    private let watches: [WatchedKey]
     private let scripts: ScriptTransaction?
     private(set) var isAtLastStep = false
     private var hasChecked = false
@@ -135,7 +135,7 @@ struct CommandList: TransactionBody {
     private var running: (any TransactionBody)?
 
     init(
-        _ items: [Item], watches: [(key: TransactionKey, version: Int64)],
+        _ items: [Item], watches: [WatchedKey],
         scripts: ScriptTransaction?
     ) {
         self.scripts = scripts
