@@ -60,4 +60,60 @@ import Testing
             try promptReplies(test, script).last
                 == .array([.array([.integer(2), .array([.bulk("l:a")])]), .bulk("2")]))
     }
+
+    // MARK: Blocks on available keys
+
+    private func availableCluster(nodes: Int) throws -> SessionCluster {
+        let test = try SessionCluster(nodes: nodes)
+        test.setKeyspace("{v}", mode: .available)
+        return test
+    }
+
+    @Test(arguments: [1, 3])
+    func `a block waits for the script that has its key`(nodes: Int) throws {
+        let test = try availableCluster(nodes: nodes)
+        let script = try test.send("[INCR {v}a, SLEEP 100, INCR {v}a]")
+        test.cluster.wait(ms: 50)
+        let block = try test.send("MULTI; INCR {v}a; INCR {v}a; EXEC")
+        #expect(try promptReplies(test, script) == [.array([.integer(1), .ok, .integer(2)])])
+        #expect(try promptReplies(test, block).last == .array([.integer(3), .integer(4)]))
+    }
+
+    @Test(arguments: [1, 3], ["{v}b", "{v}c"])
+    func `a script locks more keys of the slot while a block waits for it`(nodes: Int, key: String)
+        throws
+    {
+        let test = try availableCluster(nodes: nodes)
+        let script = try test.send("[INCR {v}a, SLEEP 100, INCR \(key)]")
+        test.cluster.wait(ms: 50)
+        let block = try test.send("MULTI; INCR {v}b; INCR {v}a; EXEC")
+        #expect(try promptReplies(test, script) == [.array([.integer(1), .ok, .integer(1)])])
+        #expect(
+            try promptReplies(test, block).last
+                == .array([.integer(key == "{v}b" ? 2 : 1), .integer(2)]))
+    }
+
+    @Test(arguments: [1, 3])
+    func `blocks and scripts that contend for a slot stay isolated`(nodes: Int) throws {
+        let test = try availableCluster(nodes: nodes)
+        let requests = [
+            "[INCR {v}a, INCR {v}b]", "[INCR {v}b, INCR {v}a]", "MULTI; INCR {v}a; INCR {v}b; EXEC",
+            "MULTI; INCR {v}b; INCR {v}a; EXEC",
+        ]
+        let clients = try requests.map { _ in try test.send("PING") }
+        var counts = requests.map { _ in 0 }
+        for _ in 0..<3000 {
+            test.cluster.wait(ms: 1)
+            for (index, client) in clients.enumerated() where client.openCount == 0 {
+                try test.send(requests[index], on: client)
+                counts[index] += 1
+            }
+        }
+        for reply in try clients.flatMap({ try promptReplies(test, $0) }) {
+            #expect(!reply.isError)
+            if case .array(let pair) = reply { #expect(pair[0] == pair[1] && !pair[0].isError) }
+        }
+        #expect(counts.allSatisfy { $0 >= 5 }, "\(counts)")
+        #expect(try test.ask("GET {v}a") == .bulk("\(counts.reduce(0, +))"))
+    }
 }

@@ -95,6 +95,7 @@ extension Coordination {
         invariant(wait != .nothing, "a lane was left without anything to wait for")
         if injected(.overtakesWaiting), overtakeKeyWait(command, wait, &store, &context) { return }
         if injected(.overtakesInTurns), overtakeTurn(command, wait, &store, &context) { return }
+        if case .line(let line) = wait, rejectIfSlotIsBusy(request, at: line, &context) { return }
         guard hasRoom(for: request) else { return rejectAsFull(request, &context) }
         let areAllCleared = queues[lane].commands.last.map { queues.isCleared($0) } ?? false
         let id = queues.add(command, to: lane)

@@ -34,9 +34,10 @@ extension Coordination {
         switch action {
         case .submit(let part): submit(part, &store, &context)
         case .findBusy(let slot, let keys, let database):
-            let busy = keys.filter { key in
-                queues.queue(of: ObjectKey(key, in: database)).map { queues[$0].state != .idle }
-                    ?? false
+            let busy = keys.filter { bytes in
+                let key = ObjectKey(bytes, in: database)
+                return participant.branches.contains(key)
+                    || queues.queue(of: key).map { queues[$0].state != .idle } ?? false
             }
             replies.transactions.noteBusy(slot, busy)
         case .finish(let ended, let reply):

@@ -154,8 +154,8 @@ struct TransactionRun: Sendable {
     private mutating func prepare() -> Step? {
         if !keysToCheck.isEmpty { return .findBusy(exchange(&keysToCheck, with: [])) }
         guard !keysToRead.isEmpty else { return watchLocks.next().map { read($0, .watch) } }
-        // An earlier command may need more than one locking round.
-        if isOrdered { keysToCheck = keysToRead.map(\.key) }
+        // An earlier command may need more than one locking round, or open a branch.
+        keysToCheck = keysToRead.map(\.key)
         return read(exchange(&keysToRead, with: []), isOrdered ? .stateDependent : .plain)
     }
 

@@ -19,6 +19,8 @@ struct Transactions: Sendable {
         var isPinned = false
         /// The keys whose locks it keeps.
         var lockedKeys: [ObjectKey] = []
+        /// See `keys(on:)`; nil until they are needed.
+        fileprivate var keys: Set<ObjectKey>?
     }
 
     enum Action {
@@ -56,6 +58,20 @@ struct Transactions: Sendable {
     }
 
     func isRunning(_ slot: UInt16) -> Bool { running[slot] != nil }
+
+    /// The keys that the slot's transaction names or watches.
+    mutating func keys(on slot: UInt16) -> Set<ObjectKey> {
+        if let keys = running[slot]?.keys { return keys }
+        let request = transaction(on: slot).command.request
+        guard case .transaction(let block) = request.operation.engineOperation else {
+            fatalError("the command is no transaction")
+        }
+        let named =
+            block.watches.map(\.key) + block.commands.flatMap { CommandTable.keys(in: $0.words) }
+        let keys = Set(named.map { ObjectKey($0, in: request.key.database) })
+        running[slot]?.keys = keys
+        return keys
+    }
 
     mutating func beginPass() { (hasResumed, startedCount) = (false, 0) }
 
