@@ -17,7 +17,7 @@ import Testing
     func `GETSET does not discard a SET that is in flight`(bug: InjectedBug?) throws {
         try injecting(bug) {
             var options = ClusterOptions()
-            options.featureLevel = .highest
+            options.featureLevel = .fourth
             let cluster = try Cluster(options)
             cluster.settle()
             cluster[2].hiddenSkewMs = 300

@@ -32,7 +32,38 @@ enum PeerSamples {
     }()
 
     /// One of each kind.
-    static let all = others + logBodies.map { .log(LogMessage(position: 1 << 60, $0)) }
+    static let all = others + proposals + logBodies.map { .log(LogMessage(position: 1 << 60, $0)) }
+
+    private static let proposals: [PeerMessage] = {
+        let node = NodeNumber(rawValue: 258)
+        let ticket = Ticket(origin: node, id: 300, sinceNs: .max)
+        let dot = ProposalDot(epochMs: 1 << 41, counter: 7)
+        let claim = TransactionClaim(
+            id: TransactionID(driver: node, run: 3, serial: 4), leaseMs: 5000, mayWrite: true,
+            mayWait: true)
+        let plain = ProposedWrite(record: [1, 2], timeoutMs: 1000, sequence: 300)
+        var (full, receipted) = (plain, consistency)
+        (full.lock, full.receipts) = (1 << 40, [Receipt(ticket: ticket, reply: [43])])
+        (full.wantsDurability, full.usesReserve, full.needsLock, full.isResent) = (
+            true, true, true, true
+        )
+        receipted.receiptWindowMs = 750
+        let findings: [Finding] = [.fenced, .accepted(dot, reply: [43]), .settled, .unknown]
+        return [
+            .propose(id: 1, key: key, plain), .propose(id: 2, key: key, full),
+            .probe(id: 3, key: key),
+            .forward(id: 4, consistency: receipted, arguments: [[65]]), .refused(id: 5, .busy),
+        ]
+            + [nil, dot].map {
+                .inquiry(id: 6, key: key, Inquiry(ticket: ticket, coordinator: node, dot: $0))
+            }
+            + [nil, claim].map {
+                .lock(
+                    id: 7, key: key, mode: LockMode(majoritySinceNs: 1 << 50, claim: $0),
+                    fingerprint: 1, patienceMs: 1000)
+            }
+            + findings.map { .found(id: 8, $0) }
+    }()
 
     private static let others: [PeerMessage] = [
         .write(id: 1, key: key, wantsDurability: true, record: [1, 2, 3], patienceMs: 1000),

@@ -7,7 +7,7 @@ extension Excuse {
         case .availableMode:
             ("consistency.md", "Commands through different nodes race, and their writes merge.")
         case .orderedUnderFaults:
-            ("consistency.md", "Stays writable. Commands may race, and their writes merge.")
+            ("upgrading.md", "So during a fault commands may race, and their writes merge.")
         case .majorityGone:
             ("consistency.md", "Once a majority of a key's primaries is gone, fallback nodes count")
         case .flushed:

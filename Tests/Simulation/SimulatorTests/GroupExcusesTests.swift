@@ -11,13 +11,20 @@ import Testing
 @Suite struct GroupExcusesTests {
     private static let second: UInt64 = 1_000_000_000
 
-    private let scene: Scene
+    private var scene: Scene
     private var plan = Plan(seed: 1, RunSpec(.stalls))
     private var group = KeyGroup(.transfers, .ordered, number: 1, createdNs: 0)
 
     init() throws {
         plan.options = ClusterOptions(nodes: 5, featureLevel: .highest)
         plan.workloads?.isStrict = false
+        scene = Scene(try Cluster(plan.options))
+        scene.health.sample(scene.cluster, scene.damage)
+    }
+
+    /// Where `ordered` mode gives up locks.
+    private mutating func useLevel4() throws {
+        plan.options.featureLevel = .fourth
         scene = Scene(try Cluster(plan.options))
         scene.health.sample(scene.cluster, scene.damage)
     }
@@ -43,7 +50,14 @@ import Testing
         for part in parts { scene.cluster.outages.note(part, atNs: time * Self.second) }
     }
 
-    @Test func `a race is excused only during an outage of a node that it uses`() {
+    @Test func `no outage excuses a race at level 5`() {
+        let race = [call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
+        fail(.slow(replicas[1]), .down(replicas[2]), .link(replicas[0], replicas[1]), at: 10)
+        #expect(race.map(excuses.order) == [nil, nil])
+    }
+
+    @Test mutating func `a race is excused only during an outage of a node that it uses`() throws {
+        try useLevel4()
         let race = [call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
         fail(.slow(replicas[1]), at: 8)
         fail(.slow(others[0]), .link(replicas[0], others[0]), at: 10)
@@ -64,7 +78,11 @@ import Testing
         #expect(outages.periods.map(\.endNs) == [6 * Self.second])
     }
 
-    @Test func `an outage excuses no call without a race, and no write that races with a read`() {
+    @Test
+    mutating func `an outage excuses no call without a race, and no write that races with a read`()
+        throws
+    {
+        try useLevel4()
         let calls = [call("INCR", 0, at: 10), call("GET", 0, at: 10), call("INCR", 0, at: 12)]
         for time: UInt64 in 9...14 { fail(.down(replicas[1]), at: time) }
         #expect(calls.map(excuses.order) == [nil, .orderedUnderFaults, nil])

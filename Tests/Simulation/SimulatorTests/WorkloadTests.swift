@@ -17,14 +17,15 @@ import Testing
         #expect(try RunSpec(.linearizable).run(seed).findings == [])
     }
 
-    /// Ordered mode gives up a lock when its holder stalls.
-    @Test func `without the excuse for races, a stall gives one INCR reply twice`() throws {
+    @Test func `a stall gives one INCR reply twice at level 4, and not with majorities`() throws {
         var strict = RunSpec(.stalls)
         strict.excusesRaces = false
+        var former = strict
+        former.needs.append(.arbiters)
         let found = try (UInt64(1)...18).first {
-            try strict.run($0).findings.first?.checker == "INCR replies distinct"
+            try former.run($0).findings.first?.checker == "INCR replies distinct"
         }
-        #expect(try RunSpec(.stalls).run(try #require(found)).findings == [])
+        #expect(try strict.run(try #require(found)).findings == [])
     }
 
     @Test func `a replica that is cut off removes no field that was renewed elsewhere`() throws {

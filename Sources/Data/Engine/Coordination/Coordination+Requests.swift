@@ -11,15 +11,16 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if !precomputations.isEmpty,
-            holdsBack(.init(message, from: node, link: link, header, context.now), &store, &context)
+            holdsBack(.init(message, from: node, link: link, header, now), &store, &context)
         {
             return
         }
+        let now = context.now
         if case .propose(let id, let key, let write) = message {
             guard
                 !precomputes(
                     write.record, of: key,
-                    .init(message, from: node, link: link, header, context.now), &store, &context)
+                    .init(message, from: node, link: link, header, now), &store, &context)
             else { return }
             let request = PeerRequest(
                 id: id, key: ObjectKey(key), link: link, header: header, timeoutMs: write.timeoutMs)
@@ -33,7 +34,7 @@ extension Coordination {
         {
             guard
                 !precomputes(
-                    record, of: key, .init(message, from: node, link: link, header, context.now),
+                    record, of: key, .init(message, from: node, link: link, header, now),
                     &store, &context)
             else { return }
             let request = PeerRequest(

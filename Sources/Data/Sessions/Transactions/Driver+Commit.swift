@@ -179,7 +179,7 @@ extension Driver {
 
     /// Whether a decision fails with `unavailable` if a majority of its primaries is gone. Below
     /// that level, a majority that is gone cannot be told from one that is slow.
-    private var reportsLostMajority: Bool { desk.featureLevel > .fourth }
+    private var reportsLostMajority: Bool { desk.featureLevel >= .proposals }
 
     private func noteUndecided(
         _ writes: [TransactionDecision.Write]?, _ failure: StepFailure, retries: Int

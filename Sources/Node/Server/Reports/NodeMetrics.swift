@@ -268,7 +268,20 @@ struct NodeMetrics {
             ),
             (
                 "lock_timeouts", \.lockTimeouts,
-                "Locks that expired or were not granted in time, so that commands may have raced."
+                "Locks that expired, and peers that were found stalled."
+            ),
+            ("proposals", \.proposals, "Proposals of ordered writes that this node has made."),
+            (
+                "proposals_refused", \.proposalsRefused,
+                "Proposals that every replica refused, so that their commands ran again or failed."
+            ),
+            (
+                "proposals_abandoned", \.proposalsAbandoned,
+                "Proposals that ended with an unknown outcome."
+            ),
+            (
+                "forward_inquiries", \.inquiries,
+                "Forwarded writes whose outcome was asked of the replicas, since their coordinator was silent."
             ),
             (
                 "context_actors_pruned", \.actorsPruned,

@@ -203,7 +203,8 @@ extension InjectedBug {
         case .sharesExclusiveLocks:
             Row(
                 "an arbiter grants an exclusive lock while another is held",
-                [.strictlySerializable], seeds: 30, needs: [.races], features: [.registers])
+                [.strictlySerializable], seeds: 30, needs: [.races, .arbiters],
+                features: [.registers])
         case .locksOneArbiter:
             Row(
                 "during a move, only the arbiter of one replica set is locked",
@@ -215,11 +216,12 @@ extension InjectedBug {
         case .overwritesLockedKeys:
             Row(
                 "a SET ignores the locks on its key", [.strictlySerializable], seeds: 100,
-                needs: [.races], features: [.registers])
+                needs: [.races, .arbiters], features: [.registers])
         case .unlocksBeforeWriting:
             Row(
                 "a lock's release overtakes the write that was made under it",
-                [.strictlySerializable], seeds: 100, needs: [.races], features: [.registers])
+                [.strictlySerializable], seeds: 100, needs: [.races, .arbiters],
+                features: [.registers])
         case .releasesWatchedKeys:
             Row(
                 "a transaction releases a watched key's lock after checking its version",
@@ -507,11 +509,11 @@ extension InjectedBug {
         case .ignoresOtherArbiters:
             Row(
                 "a new arbiter grants a transaction's key again", .isolation, seeds: 300,
-                needs: [.races], features: [.transfers])
+                needs: [.races, .arbiters], features: [.transfers])
         case .trustsUnreadableArbiter:
             Row(
                 "a lock's holder misses the last write if the arbiter's copy is unreadable",
-                .isolation, seeds: 300, needs: [.races], features: [.registers, .queues])
+                .isolation, seeds: 300, needs: [.races, .arbiters], features: [.registers, .queues])
         case .keepsNumbersAcrossRegions:
             Row(
                 "numeric quorums of a global key are not raised, so that they need not overlap",

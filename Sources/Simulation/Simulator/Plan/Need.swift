@@ -31,6 +31,8 @@ enum Need: Sendable {
     case smallCache
     /// Several regions with changing scopes; the removal of one.
     case regions, regionRemoval
+    /// Feature level 4, at which locks alone order the writes of a key.
+    case arbiters
 
     // MARK: Schedule
 

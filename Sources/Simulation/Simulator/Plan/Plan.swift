@@ -95,6 +95,7 @@ struct Plan {
         drawRegions()
         drawConsumer()
         if hasCollections { options.featureLevel = .highest }
+        if spec.needs.contains(.arbiters) { options.featureLevel = .fourth }
         if spec.needs.contains(.emptyCluster) { reshapesWhenEmpty = true }
         if reshapesWhenEmpty {
             if !movesPartitions { (movesPartitions, wishes) = (true, []) }

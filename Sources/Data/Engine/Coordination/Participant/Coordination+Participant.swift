@@ -66,7 +66,7 @@ extension Coordination {
                 write.record, write.reply, for: command, isOverwrite: false, write.needs,
                 size: write.size, handle, replicas, write.unreached, &store, &context)
             if write.hasBranch { endBranch(of: request.key, mayCommit: false, &store, &context) }
-        case .release: respond(to: request.origin, .integer(0), &context)
+        case .release: respond(to: request.origin, StepResult.Release.noBranch.reply, &context)
         case .run, .prepare, .commitTogether:
             respond(to: request.origin, TransactionStep.lost, &context)
         case nil: fatalError("the command is no step of a transaction")
@@ -104,7 +104,9 @@ extension Coordination {
                 participant.validate(branch, for: request, &replies, &store, &context)
             }
             end(branch, mayCommit: mayCommit, &store, &context)
-            if !isValidated { respond(to: request.origin, .integer(1), &context) }
+            if !isValidated {
+                respond(to: request.origin, StepResult.Release.released.reply, &context)
+            }
         case .prepare where step.confirms && isFull(for: request): rejectAsFull(request, &context)
         case .prepare where step.confirms:
             var request = request
@@ -133,10 +135,12 @@ extension Coordination {
                 participant.soleEntry(of: $0, id, &store, &context)
             }),
             handles.count == keys.count
-        else { return respond(to: request.origin, .null, &context) }
+        else {
+            return respond(to: request.origin, StepResult.CommitTogether.declined.reply, &context)
+        }
         for handle in handles { store.pin(handle) }
 
-        var reply = Reply.ok
+        var reply = StepResult.CommitTogether.stored.reply
         var hold = Hold(batch: 0, isDurable: context.settings.acknowledgesDurable)
         for (key, handle) in zip(keys, handles) {
             let branch = participant.branches.remove(key)

@@ -53,7 +53,9 @@ extension Participant {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
         if !record.isEmpty { lockService.intents.add(record, of: id, on: request.key, &context) }
-        sendIntent(of: branches[at: index], then: .array([reply]), to: request, &replies, &context)
+        let replicated = StepResult.Prepare(
+            StepResult.Prepare(success: reply).writes, isReplicated: true)
+        sendIntent(of: branches[at: index], then: replicated.reply, to: request, &replies, &context)
     }
 
     /// Checks that a majority still has the locks of a key that the transaction has only read.
@@ -64,7 +66,8 @@ extension Participant {
         guard lockService.keyLocks.isHeld(by: branch.id, on: request.key) else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
-        sendIntent(of: branch, then: .integer(1), to: request, &replies, &context)
+        sendIntent(
+            of: branch, then: StepResult.Release.released.reply, to: request, &replies, &context)
     }
 
     private mutating func sendIntent(

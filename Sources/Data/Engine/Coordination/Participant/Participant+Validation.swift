@@ -111,6 +111,8 @@ extension Participant {
         _ round: Validation, _ replies: inout Replies, _ context: inout ShardContext
     ) {
         let hasFailed = round.missing > 0 && round.isRequired
-        replies.respond(to: round.origin, hasFailed ? TransactionStep.lost : .integer(1), &context)
+        replies.respond(
+            to: round.origin, hasFailed ? TransactionStep.lost : StepResult.Release.released.reply,
+            &context)
     }
 }

@@ -58,7 +58,9 @@ struct Participant: Sendable {
                 isComplete: isComplete, wantsDurability: request.consistency.dw > 0))
         let hold = Hold(
             batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
-        replies.respond(to: request.origin, .ok, after: context.batches.left(of: hold), &context)
+        replies.respond(
+            to: request.origin, StepResult.Begin.locked.reply,
+            after: context.batches.left(of: hold), &context)
     }
 
     /// Takes a `run` or `prepare` step of the branch at `index`.
@@ -133,7 +135,7 @@ struct Participant: Sendable {
         }
 
         var record: [UInt8]
-        var reply = Reply.integer(index == nil ? 0 : 1)
+        var reply = (index == nil ? StepResult.Commit.recordStored : .branchStored).reply
         if let index, store.canCommit(branches[at: index].staged, to: handle, &context) {
             record = store.commit(branches[at: index].staged, record: known, to: handle, &context)
             guard !record.isEmpty else {

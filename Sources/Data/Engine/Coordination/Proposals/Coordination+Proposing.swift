@@ -250,7 +250,7 @@ extension Coordination {
         round.replay = WriteRound.Replay(command, beside: writes.bytes)
         round.isProposed = true
         let deadlineNs = round.deadlineNs
-        draft.proposal.id = writes.insert(consume round)
+        draft.proposal.id = writes.insert(round)
         draft.proposal.startedNs = context.now.monotonicNs
         writes.deadlines.schedule(
             draft.proposal.id, atNs: deadlineNs, nowNs: context.now.monotonicNs)
@@ -363,11 +363,12 @@ extension Coordination {
             lockRound: branch.locks.round)
         (proposal.writeCount, proposal.needs) = (1, branch.needs)
         if context.feed.isOn { proposal.changes = [(request.origin, branch.events)] }
-        if request.receipt != nil { proposal.add(.integer(1), to: request) }
+        let reply = StepResult.Commit.branchStored.reply
+        if request.receipt != nil { proposal.add(reply, to: request) }
         let draft = Draft(
             proposal: proposal,
             recipients: .init(
-                origin: request.origin, reply: .integer(1), arrivedNs: command.arrivedNs),
+                origin: request.origin, reply: reply, arrivedNs: command.arrivedNs),
             consistency: request.consistency.withMajorities(of: replicas),
             deadlineNs: command.deadlineNs)
         propose(draft, &store, &context)

@@ -93,7 +93,7 @@ extension Coordination {
         )
         if ObjectPatch.isPatch(record) { round.whole = store.snapshotForHint(handle, context) }
         round.describe(needs, size: size, command.request, &context)
-        replicate(consume round, of: handle, unreached, &store, &context)
+        replicate(round, of: handle, unreached, &store, &context)
     }
 
     /// - Parameter handle: the entry that a command has just written; nil for a second round.
