@@ -109,8 +109,8 @@ public struct DataPlane: Sendable {
             coordination.logs.announceCommits(isPaused, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)
         case .spaceChanged(let isLow, let isExhausted):
-            if context.isSpaceLow, !isLow { maintenance.catchUp(&context) }
-            (context.isSpaceLow, context.isSpaceExhausted) = (isLow, isExhausted)
+            if context.space.isLow, !isLow { maintenance.catchUp(&context) }
+            context.space = DiskSpace(isLow: isLow, isExhausted: isExhausted)
             context.noteSpace()
             blocking.noteRoutingChange()
         case .fullPeersChanged(let peers):

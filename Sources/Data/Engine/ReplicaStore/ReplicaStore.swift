@@ -384,8 +384,9 @@ struct ReplicaStore: Sendable {
         _ source: Delta.Source, _ context: inout ShardContext
     ) -> StoreRefusal? {
         let isFetched = source == .fetched
-        if context.isSpaceExhausted, !isFetched { return .diskFull }
-        if context.isSpaceLow, source == .pushed, incoming.isLive(nowMs: context.now.wallMs),
+        if !context.space.allows(.reserve), !isFetched { return .diskFull }
+        if !context.space.allows(.growth), source == .pushed,
+            incoming.isLive(nowMs: context.now.wallMs),
             !cache.look(handle, { incoming.isCollection(smallerThan: $0.object) })
         {
             return .diskFull

@@ -40,7 +40,7 @@ struct DiskWatch: Sendable {
 extension ShardContext {
     mutating func watchDisk() {
         let needsSync = disk.tick(
-            batches, syncsAll: settings.acknowledgesDurable, isFull: isSpaceExhausted,
+            batches, syncsAll: settings.acknowledgesDurable, isFull: space.holdsBatches,
             timeoutMs: settings.requestTimeoutMs, nowNs: now.monotonicNs)
         if needsSync { syncSoon() }
         guard case let isStalled = disk.isStalled,

@@ -27,9 +27,7 @@ struct ShardContext: Sendable {
     var notices = NoticeCount()
     /// Counts the passes of the event loop.
     var pass: UInt64 = 0
-    var isSpaceLow = false
-    /// No batch is written, so whatever waits for one would time out.
-    var isSpaceExhausted = false
+    var space = DiskSpace()
     var disk = DiskWatch()
     var fullPeers = FullPeers()
     var feed = FeedInterest.none
@@ -151,9 +149,9 @@ struct ShardContext: Sendable {
         }
     }
 
-    /// Call when `isSpaceLow` or `fullPeers` has changed.
+    /// Call when `space` or `fullPeers` has changed.
     mutating func noteSpace() {
-        routing.set(\.lacksSpace, for: fullPeers.low + (isSpaceLow ? [routing.node] : []))
+        routing.set(\.lacksSpace, for: fullPeers.low + (space.isLow ? [routing.node] : []))
     }
 
     /// `node` has refused a request.

@@ -214,7 +214,8 @@ extension Coordination {
         let (request, nowMs) = (command.request, context.now.wallMs)
         guard request.operation.kind == .readModifyWrite, request.claim?.mayWrite != false,
             !request.operation.isReinsertion,
-            !context.isSpaceExhausted, let subject = FailedWrites.subject(of: request, replicas),
+            context.space.allows(.reserve),
+            let subject = FailedWrites.subject(of: request, replicas),
             let state = replies.failedWrites[subject],
             store.withObject(handle, { $0.needsCollections && !$0.isExpired(nowMs: nowMs) })
         else { return nil }

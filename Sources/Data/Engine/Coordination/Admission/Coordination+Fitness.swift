@@ -21,7 +21,7 @@ extension Coordination {
         _ command: PendingCommand, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Step? {
-        guard store.hasLaggingKeys || context.isSpaceLow || context.disk.isStalled else {
+        guard store.hasLaggingKeys || context.space.isLow || context.disk.isStalled else {
             return nil
         }
         return deferToFitterPeer(command, replicas, &store, &context)
@@ -67,7 +67,7 @@ extension Coordination {
         for command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Bool {
         let isRead = command.request.operation.kind == .read
-        if context.isSpaceExhausted {
+        if context.space.holdsBatches {
             // It could not even store a newer copy. A peer below its floor still has its reserve.
             return replicas.nodes[..<replicas.primaries].contains {
                 context.routing.canReach($0)

@@ -72,7 +72,7 @@ struct WriteOutlook {
         if usesReserve { needs.space = min(needs.space, .bookkeeping) }
         let ownMax: WriteNeeds.Space =
             context.routing.featureLevel >= .diskReserve ? .bookkeeping : .expiry
-        if context.isSpaceExhausted || context.isSpaceLow && needs.space > ownMax { return false }
+        guard context.space.allows(needs.space > ownMax ? .growth : .reserve) else { return false }
         if injected(.storesRefusedWrites) { return true }
         var replicas = context.routing.replicas(of: request.key)
         if context.routing.access(to: request.key).isLogged {

@@ -28,7 +28,7 @@ extension Coordination {
         _ evaluation: consuming Evaluation, for command: PendingCommand, _ handle: CacheHandle,
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if context.isSpaceExhausted, Self.needsDisk(evaluation, handle, store, context),
+        if context.space.holdsBatches, Self.needsDisk(evaluation, handle, store, context),
             replies.refuseOnFullDisk(command.request, &context)
         {
             return
@@ -41,8 +41,8 @@ extension Coordination {
             write(mutation, reply, for: command, handle, replicas, &store, &context)
         case .reply(var reply, let isFound):
             let origin = command.request.origin
-            if context.isSpaceLow, reply == CoordinationError.diskFull, case .peer = origin,
-                context.isSpaceExhausted || context.countPeersWithSpace(in: replicas) > 0
+            if context.space.isLow, reply == CoordinationError.diskFull, case .peer = origin,
+                context.space.holdsBatches || context.countPeersWithSpace(in: replicas) > 0
             {
                 // Another replica may have space.
                 return refuse(command.request, reply, .diskFull, &context)

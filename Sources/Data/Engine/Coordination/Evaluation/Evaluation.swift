@@ -144,7 +144,7 @@ enum Evaluator {
         {
             return .reply(FollowingSpecs.readOnly)
         }
-        if context.isSpaceLow || !context.fullPeers.isEmpty,
+        if context.space.isLow || !context.fullPeers.isEmpty,
             case .write(_, let mutation) = evaluation,
             !WriteOutlook.hasSpace(
                 for: request, WriteNeeds(mutation, of: request.operation),

@@ -54,7 +54,7 @@ extension Forwarding {
                 replies.refuse(request, CoordinationError.topologyChanging, .leaving, &context)
                 return nil
             }
-            if context.isSpaceExhausted, request.operation.kind != .read,
+            if context.space.holdsBatches, request.operation.kind != .read,
                 replies.refuseOnFullDisk(request, &context)
             {
                 return nil

@@ -213,7 +213,7 @@ struct LockService: Sendable {
             return context.effects.append(
                 .answer(link, .wrote(id: number, isDurable: false), after: .none))
         }
-        guard !context.isSpaceExhausted else { return context.refuse(number, .diskFull, link) }
+        guard context.space.allows(.reserve) else { return context.refuse(number, .diskFull, link) }
         guard !intents.isFull else { return context.refuse(number, .overloaded, link) }
         if !record.isEmpty { intents.add(record, of: id, on: key, &context) }
         let isDurable = context.settings.acknowledgesDurable || wantsDurability

@@ -129,7 +129,7 @@ extension Coordination {
         _ keys: [ObjectKey], of id: TransactionID, _ request: Request, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        guard suspension == nil, clockJudgement == .sound, !context.isSpaceExhausted,
+        guard suspension == nil, clockJudgement == .sound, context.space.allows(.reserve),
             barrier(before: request, &context) == nil,
             case let handles = keys.compactMap({
                 participant.soleEntry(of: $0, id, &store, &context)

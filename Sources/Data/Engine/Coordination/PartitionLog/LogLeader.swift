@@ -147,7 +147,7 @@ struct LogLeader: Sendable {
         (append.ballot, append.round, append.counter) = (ballot, round + 1, counter)
         (append.base, append.commit) = (replica.base, replica.applied)
         (append.settledEpoch, append.wantsSync) = (replica.settledEpoch, !isRead)
-        (append.wantsDigest, append.isSpaceLow) = (!isComplete, context.isSpaceLow)
+        (append.wantsDigest, append.isSpaceLow) = (!isComplete, context.space.isLow)
         // If a majority needs followers below their disk floor, only draining writes are admitted.
         if !context.fullPeers.isEmpty, !append.isSpaceLow {
             append.isSpaceLow = !needed.isMet {

@@ -115,7 +115,8 @@ extension PartitionLogs {
         let index = partition.index
         context.pacer.notePeerRequest()
         // The disk is never filled. The leader sends the entries again, or does without this node.
-        if context.isSpaceLow, !append.isSpaceLow, append.entries.contains(where: { $0.key != nil })
+        if !context.space.allows(.growth), !append.isSpaceLow,
+            append.entries.contains(where: { $0.key != nil })
         {
             return
         }

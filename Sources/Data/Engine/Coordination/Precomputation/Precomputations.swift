@@ -203,7 +203,7 @@ struct Precomputations: Sendable {
     mutating func storePages(_ store: inout ReplicaStore, _ context: inout ShardContext) -> Bool {
         guard case .storing(let batch) = jobs.first?.stage else { return false }
         // A copy that was dropped counts as corrupt, and its range is deleted.
-        if jobs[0].result.object?.isCorrupt == true || batch > 0 && context.isSpaceExhausted {
+        if jobs[0].result.object?.isCorrupt == true || batch > 0 && context.space.holdsBatches {
             if let object = jobs[0].result.object.take() {
                 store.copies.keep(holding: object, untilNs: 0)
             }

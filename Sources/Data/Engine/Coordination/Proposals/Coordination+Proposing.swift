@@ -100,7 +100,7 @@ extension Coordination {
     ) -> Bool {
         var command = command
         command.request.consistency = command.request.consistency.withMajorities(of: replicas)
-        if context.isSpaceExhausted, replies.refuseOnFullDisk(command.request, &context) {
+        if context.space.holdsBatches, replies.refuseOnFullDisk(command.request, &context) {
             return false
         }
         if !command.request.mayHaveReceipt(among: replicas, context) {

@@ -23,7 +23,7 @@ extension Coordination {
         let (head, queue) = (queues.head(of: lane), queues[lane].queue)
         let (key, nowNs) = (queues[queue].key, context.now.monotonicNs)
         // The round's messages would wait for the key's batch.
-        if context.isSpaceExhausted, store.batch(of: handle) > context.batches.written,
+        if context.space.holdsBatches, store.batch(of: handle) > context.batches.written,
             queues[head].command.request.canRunElsewhere
         {
             refuse(dequeue(head).request, CoordinationError.diskFull, .diskFull, &context)

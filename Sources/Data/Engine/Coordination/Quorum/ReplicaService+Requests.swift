@@ -92,7 +92,7 @@ extension ReplicaService {
         var write = write
         // An intent that counts towards a majority has reserved the space of its write.
         let keepsIntents = context.routing.featureLevel >= .proposals
-        if context.isSpaceLow, keepsIntents,
+        if context.space.isLow, keepsIntents,
             intents.contains(write.record, on: store.withEntry(handle) { $0.key })
         {
             write.usesReserve = true
@@ -104,7 +104,7 @@ extension ReplicaService {
                 noteMissed(write, handle, &store, context)
             }
             // Rounds with an arbiter do not count on a replica below its disk floor.
-            if !intents.isEmpty, isMerged || context.isSpaceLow && !keepsIntents {
+            if !intents.isEmpty, isMerged || context.space.isLow && !keepsIntents {
                 intents.noteWrite(write.record, on: store.withEntry(handle) { $0.key }, &context)
             }
             return

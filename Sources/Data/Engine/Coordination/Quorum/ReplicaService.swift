@@ -110,7 +110,7 @@ struct ReplicaService: Sendable {
     ) {
         let (id, link) = request
         // The response would wait for space, and the coordinator can ask another replica.
-        if context.isSpaceExhausted, store.batch(of: handle) > context.batches.written,
+        if context.space.holdsBatches, store.batch(of: handle) > context.batches.written,
             BackgroundRequestKind(of: id) == nil
         {
             return context.refuse(id, .diskFull, link)

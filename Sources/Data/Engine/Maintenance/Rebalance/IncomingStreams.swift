@@ -138,7 +138,7 @@ struct IncomingStreams: Sendable {
 
     private mutating func advance(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for index in streams.indices.reversed() { ingest(index, &store, &context) }
-        guard !context.routing.isPaused, !context.isSpaceLow else { return }
+        guard !context.routing.isPaused, context.space.allows(.bulkCopy) else { return }
         while streams.count < Self.countMax, orphans.isEmpty, let partition = waiting.popLast() {
             store.clear([partition], &context)
             store.trees.each { $0.seal(partition) }

@@ -101,7 +101,7 @@ extension ReplicaStore {
 
     /// Called every tick, once the cluster has had a bound.
     mutating func countBounded(_ context: inout ShardContext) {
-        guard !context.isSpaceExhausted else { return }
+        guard context.space.allows(.upkeep) else { return }
         if !exchange(&accounts.hasStarted, with: true) {
             context.write(EvictionIndex.deletion(context.settings))
         }

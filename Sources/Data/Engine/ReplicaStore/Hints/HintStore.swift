@@ -207,8 +207,8 @@ struct HintStore: Sendable {
             context.counters.stampsRefused += 1
             return .clock
         }
-        if receipt?.isLocalWrite == false, context.isSpaceLow,
-            context.isSpaceExhausted || object.isLive(nowMs: context.now.wallMs)
+        if receipt?.isLocalWrite == false, context.space.isLow,
+            !context.space.allows(object.isLive(nowMs: context.now.wallMs) ? .growth : .reserve)
         {
             return .diskFull
         }

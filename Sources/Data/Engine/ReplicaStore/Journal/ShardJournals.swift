@@ -72,7 +72,7 @@ struct ShardJournals: Sendable {
 
     /// Call every tick while the stream is on.
     mutating func trim(_ context: inout ShardContext) {
-        guard !context.isSpaceExhausted else { return }
+        guard context.space.allows(.upkeep) else { return }
         // A wrong clock must neither date a journal nor empty it.
         let nowMs = context.clock.isShared ? context.expiredMs : 0
         for index in journals.indices {

@@ -89,7 +89,7 @@ extension ReplicaStore {
     mutating func beginCopy(of key: ObjectKey, isRemote: Bool, _ context: inout ShardContext)
         -> UInt64?
     {
-        guard let pages, context.usesPages, !context.isSpaceLow,
+        guard let pages, context.usesPages, context.space.allows(.bulkCopy),
             copies.incoming.count < CollectionCopies.countMax
         else { return nil }
         var earlier = copies.incoming.last { $0.key == key && $0.copy.isComplete }?.copy.pages
@@ -124,7 +124,7 @@ extension ReplicaStore {
     {
         var writes = PageWrites(batch: context.batches.open)
         guard let index = copies.incoming.firstIndex(where: { $0.generation == generation }),
-            !context.isSpaceLow,
+            context.space.allows(.bulkCopy),
             (try? copies.incoming[index].copy.receive(response, into: &writes)) != nil
         else { return nil }
         context.write(writes)
@@ -165,7 +165,7 @@ extension ReplicaStore {
     mutating func addCopy(
         _ filled: PagedCollection, of key: ObjectKey, _ context: inout ShardContext
     ) -> Bool {
-        guard context.routing.holds(key), !context.isSpaceLow,
+        guard context.routing.holds(key), context.space.allows(.bulkCopy),
             copies.incoming.count < CollectionCopies.countMax / 2
         else { return false }
         let nowNs = context.now.monotonicNs
@@ -182,7 +182,8 @@ extension ReplicaStore {
     mutating func beginConversion(
         of key: ObjectKey, _ object: Object, _ context: inout ShardContext
     ) {
-        guard let pages, !context.isSpaceLow, copies.incoming.count < CollectionCopies.countMax / 2,
+        guard let pages, context.space.allows(.bulkCopy),
+            copies.incoming.count < CollectionCopies.countMax / 2,
             !copies.incoming.contains(where: { $0.key == key })
         else { return }
         let (generation, prefix) = nextGeneration(of: key, context)
@@ -207,7 +208,7 @@ extension ReplicaStore {
         var writes = PageWrites(batch: context.batches.open)
         copies.incoming[index].untilNs = 0
         guard let handle = peek(key), let spill = cache[handle].spill, !spill.isPaged,
-            !context.isSpaceLow
+            context.space.allows(.bulkCopy)
         else { return }
         if copies.incoming[index].copy.step == 0 {
             deleteCells(of: key, except: spill.prefix, &context)

@@ -58,7 +58,8 @@ extension ReplicaStore {
 
     /// Makes the next load of a collection that has just been loaded cheap.
     mutating func tidy(_ handle: CacheHandle, _ context: inout ShardContext) {
-        guard context.usesPages, !context.isSpaceLow, context.routing.holds(cache[handle].key)
+        guard context.usesPages, context.space.allows(.bulkCopy),
+            context.routing.holds(cache[handle].key)
         else { return }
         if let paged = cache[handle].spill?.paged {
             var writes = PageWrites(batch: context.batches.open)

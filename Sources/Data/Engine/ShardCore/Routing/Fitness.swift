@@ -55,7 +55,7 @@ extension ShardContext {
     /// A node without any space cannot store even a log's ballots, like one whose disk hangs.
     func fitnessToLead(_ node: NodeNumber) -> Fitness {
         let isExhausted =
-            node == routing.node ? isSpaceExhausted : fullPeers.exhausted.contains(node)
+            node == routing.node ? space.holdsBatches : fullPeers.exhausted.contains(node)
         return max(routing.fitness(of: node), isExhausted ? .stalled : .serving)
     }
 
