@@ -259,9 +259,10 @@ extension Coordination {
             of: subject, for: probe.sequence, nowNs: context.now.monotonicNs)
         context.counters.writes += 1
         let (record, _) = store.apply(.probe, to: handle, &context)
-        send(
-            record, .ok, for: probe, isOverwrite: false, needs, size: size, handle, replicas,
-            context.routing.unreachedPlaces(of: replicas), &store, &context)
+        let stored = StoredWrite(
+            record: record, reply: .ok, needs: needs, size: size,
+            unreached: context.routing.unreachedPlaces(of: replicas))
+        send(stored, for: probe, handle, replicas, &store, &context)
         return true
     }
 }

@@ -7,13 +7,19 @@ internal import MartletRESP
 
 /// Evaluating a command that has nothing left to wait for.
 extension Coordination {
-    /// - Parameter shown: the object that a read shows instead of the cached one.
-    /// - Parameter hasPrimary: a primary has responded to a fallback coordinator's read.
+    /// What a read round has found.
+    struct Reading {
+        /// The object that a read shows instead of the cached one.
+        var shown: ObjectSnapshot?
+        /// Whether a primary has responded to a fallback coordinator.
+        var hasPrimary = false
+    }
+
     mutating func evaluate(
-        _ command: PendingCommand, on handle: CacheHandle, as shown: ObjectSnapshot? = nil,
-        hasPrimary: Bool = false, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ command: PendingCommand, on handle: CacheHandle, after reading: Reading = Reading(),
+        _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        let (shown, hasPrimary) = (reading.shown, reading.hasPrimary)
         let evaluation = Evaluator.evaluate(
             command.request, handle: handle, in: EvaluationScope(shown: shown), &store, &context)
         let error = Self.fallbackError(

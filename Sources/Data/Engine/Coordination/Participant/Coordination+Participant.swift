@@ -58,14 +58,12 @@ extension Coordination {
                 command.request.consistency = request.consistency.withMajorities(of: replicas)
             }
             guard
-                let write = participant.commit(
+                let commit = participant.commit(
                     command.request, record, handle, replicas, &lockService, &replies, &store,
                     &context)
             else { break }
-            send(
-                write.record, write.reply, for: command, isOverwrite: false, write.needs,
-                size: write.size, handle, replicas, write.unreached, &store, &context)
-            if write.hasBranch { endBranch(of: request.key, mayCommit: false, &store, &context) }
+            send(commit.write, for: command, handle, replicas, &store, &context)
+            if commit.hasBranch { endBranch(of: request.key, mayCommit: false, &store, &context) }
         case .release: respond(to: request.origin, StepResult.Release.noBranch.reply, &context)
         case .run, .prepare, .commitTogether:
             respond(to: request.origin, TransactionStep.lost, &context)

@@ -23,14 +23,8 @@ extension ReadRound.Result: LockGrant {}
 /// `begin` is a locking round of its own, whose locks the branch keeps. `run`, `prepare` and
 /// `release` work on the branch alone. `commit` is a write.
 struct Participant: Sendable {
-    /// A transaction's write that is stored here, and has yet to be replicated.
     struct Commit {
-        let record: [UInt8]
-        let reply: Reply
-        let needs: WriteNeeds
-        /// The key's payload size before the write.
-        let size: Int
-        let unreached: PlaceSet
+        let write: StoredWrite
         /// Whether the key's branch is here. It ends once the write has been sent.
         let hasBranch: Bool
     }
@@ -171,7 +165,8 @@ struct Participant: Sendable {
                 by: request, events: index.map { branches[at: $0].events } ?? [], context.feed)
         }
         return Commit(
-            record: record, reply: reply, needs: needs, size: size, unreached: unreached,
+            write: StoredWrite(
+                record: record, reply: reply, needs: needs, size: size, unreached: unreached),
             hasBranch: index != nil)
     }
 

@@ -311,7 +311,8 @@ extension Coordination {
                 keepLocks(of: result, on: queues[result.queue].key)
             }
             evaluate(
-                dequeue(id), on: result.handle, as: shown, hasPrimary: result.hasPrimary,
+                dequeue(id), on: result.handle,
+                after: Reading(shown: shown, hasPrimary: result.hasPrimary),
                 result.replicas, &store, &context)
         }
     }

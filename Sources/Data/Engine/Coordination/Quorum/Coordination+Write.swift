@@ -8,6 +8,17 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
+/// A write that its coordinator has stored, and has yet to replicate.
+struct StoredWrite {
+    let record: [UInt8]
+    let reply: Reply
+    let needs: WriteNeeds
+    /// The key's payload size before the write.
+    let size: Int
+    let unreached: PlaceSet
+    var isOverwrite = false
+}
+
 /// The path of a write: `write` applies it to the local copy, `replicate` sends it to the other
 /// replicas, `noteWritten` counts their acknowledgements, and `answer` replies at the w-th.
 ///
@@ -54,25 +65,23 @@ extension Coordination {
                     Evaluator.token(of: &$0, seen: seen, dot, exceptionsMax: exceptionsMax)
                 })
         }
-        send(
-            record, reply, for: command, isOverwrite: mutation.isOverwrite, needs, size: size,
-            handle, replicas,
-            unreached, &store, &context)
+        let stored = StoredWrite(
+            record: record, reply: reply, needs: needs, size: size, unreached: unreached,
+            isOverwrite: mutation.isOverwrite)
+        send(stored, for: command, handle, replicas, &store, &context)
     }
 
-    /// Replicates a record that has just been stored, and replies when enough replicas have it.
-    ///
-    /// - Parameter size: the key's payload size before the write.
+    /// Replicates the write, and replies when enough replicas have it.
     @inline(__always)
     mutating func send(
-        _ record: [UInt8], _ reply: Reply, for command: PendingCommand, isOverwrite: Bool,
-        _ needs: WriteNeeds, size: Int,
-        _ handle: CacheHandle, _ replicas: ReplicaSet, _ unreached: PlaceSet,
+        _ write: StoredWrite, for command: PendingCommand, _ handle: CacheHandle,
+        _ replicas: ReplicaSet,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        let (record, reply, unreached) = (write.record, write.reply, write.unreached)
         let bounded = command.request.consistency.bounded(by: replicas.primaries)
         // Only a round notices that a write has timed out, which `FailedWrites` must know.
-        if replicas.isSole, replicas.isHeldHere, !needs.consumes {
+        if replicas.isSole, replicas.isHeldHere, !write.needs.consumes {
             let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
             if isDurable { context.syncSoon() }
             var hold = Hold(batch: context.batches.open, isDurable: isDurable)
@@ -80,7 +89,7 @@ extension Coordination {
             return respond(to: command.request.origin, reply, after: hold, &context)
         }
         var wantsReports =
-            isOverwrite && replicas.isHeldHere
+            write.isOverwrite && replicas.isHeldHere
             && !command.hasSeenAll(replicas, unreached)
         if injected(.ignoresUncovered) { wantsReports = false }
         let recipients = WriteRound.Recipients(
@@ -92,7 +101,7 @@ extension Coordination {
             wantsReports, WriteRound.Replay(command, beside: writes.bytes)
         )
         if ObjectPatch.isPatch(record) { round.whole = store.snapshotForHint(handle, context) }
-        round.describe(needs, size: size, command.request, &context)
+        round.describe(write.needs, size: write.size, command.request, &context)
         replicate(round, of: handle, unreached, &store, &context)
     }
 
