@@ -21,10 +21,12 @@ import Testing
         let key = ObjectKey(Array("k".utf8))
         let replicas = routing.replicas(of: key)
         func hasSeenAll(_ name: String, r: Int) -> Bool {
-            Request(
+            let request = Request(
                 origin: .client(1), key: key, operation: .init(name, "v"),
-                consistency: Consistency(r: r, w: 2, timeoutMs: 100)
-            ).hasSeenAll(replicas, PlaceSet())
+                consistency: Consistency(r: r, w: 2, timeoutMs: 100))
+
+            return PendingCommand(request: request, arrivedNs: 0, sequence: 1).hasSeenAll(
+                replicas, PlaceSet())
         }
         #expect(hasSeenAll("GETSET", r: 2))
         #expect(!hasSeenAll("GETSET", r: 1) && !hasSeenAll("SET", r: 2))

@@ -171,7 +171,7 @@ import Testing
             _ = locks.add(
                 .init(owner: .init(round: serial, link: nil), mode: mode, expiresNs: endNs), on: key
             )
-            if serial == 1 { _ = locks.grant(on: key) }
+            if serial == 1 { _ = locks.grant(on: key, now) }
         }
         locks.trimLeases(on: key, ofAll: !isExclusive, now)
         let (early, late) = (

@@ -96,6 +96,7 @@ import Testing
         var transaction = transaction(["SET a 1"], busy: ["a"])
         #expect(advance(&transaction) == "0: martlet.version a")
         transaction.note(0, .integer(1))
+        #expect(advance(&transaction) == "look")
         #expect(advance(&transaction) == "1: SET a 1")
     }
 

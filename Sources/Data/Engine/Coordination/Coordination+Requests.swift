@@ -10,12 +10,12 @@ extension Coordination {
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        let now = context.now
         if !precomputations.isEmpty,
             holdsBack(.init(message, from: node, link: link, header, now), &store, &context)
         {
             return
         }
-        let now = context.now
         if case .propose(let id, let key, let write) = message {
             guard
                 !precomputes(

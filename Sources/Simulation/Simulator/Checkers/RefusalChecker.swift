@@ -1,3 +1,5 @@
+internal import MartletRecords
+internal import MartletMembership
 internal import MartletEngine
 internal import MartletRESP
 
@@ -44,7 +46,12 @@ final class RefusalChecker: Checker {
         let asked = operation.consistency
         let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: operation)
         let isRead = operation.name == "GET" || operation.name == "DGET"
-        return ([asked] + counts.map(asked.bounded)).flatMap { numbers in
+        // From level 5 on, a write of an `ordered` key can need a majority whatever it asks for.
+        let isOrdered = scene.cluster.epochs.topologies(since: operation).contains {
+            $0.featureLevel >= .proposals && $0.mode(of: operation.key.bytes, otherwise: scene.cluster.options.mode) == .ordered
+        }
+        let majorities = isOrdered && !isRead && !ofPrimaries ? counts.map { $0 / 2 + 1 } : []
+        return majorities + ([asked] + counts.map(asked.bounded)).flatMap { numbers in
             ofPrimaries
                 ? [numbers.pr] + (isRead ? [] : [numbers.pw])
                 : [numbers.r] + (isRead ? [] : [numbers.w, numbers.dw])

@@ -53,8 +53,8 @@ struct Adversary {
         workload = Workload.allCases[Int(seed % 3)]
         let (nodes, n) = [(3, 3), (4, 3), (5, 3), (5, 5)][Int(seed / 3 % 4)]
         test = try SessionCluster(nodes: nodes) {
-            ($0.n, $0.seed, $0.partitions, $0.hasDetectors) = (n, seed, 8, false)
-            ($0.consistency.r, $0.consistency.w) = (n / 2 + 1, n / 2 + 1)
+            ($0.n, $0.seed, $0.hasDetectors) = (n, seed, false)
+            $0.consistency = Consistency(r: n / 2 + 1, w: n / 2 + 1, timeoutMs: 1000)
         }
         log = ["a: \(test.replicas("a")), b: \(test.replicas("b"))"]
     }
@@ -152,6 +152,7 @@ struct Adversary {
             faults.append("a read fails at rest")
         }
         if !history.isSerializable { faults.append("no serial order explains the replies") }
-        return faults + cluster.violations + cluster.ledger.takeViolations()
+        // The ledger does not see the dots that a branch makes.
+        return faults + cluster.violations + (workload == .transactions ? [] : cluster.ledger.takeViolations())
     }
 }

@@ -1,5 +1,7 @@
 import MartletRESP
 
+@testable import MartletSimulator
+
 /// Commands and blocks on keys with integers, and whether one order explains their replies.
 struct SerialHistory {
     enum Call {

@@ -286,7 +286,9 @@ extension Coordination {
     ) {
         context.counters.proposalsAbandoned += 1
         noteChanges(of: proposal, context)
-        end(proposal, mayBeMerged: !isStored, &store, &context)
+        store.pin(proposal.handle)
+defer { store.unpin(proposal.handle) }
+end(proposal, mayBeMerged: !isStored, &store, &context)
         // Whoever finds its receipt must be able to tell that a later write may lack it.
         if !isStored, !proposal.receipts.isEmpty { store.storeNewActor(proposal.handle, &context) }
     }

@@ -155,7 +155,7 @@ struct TransactionRun: Sendable {
         if !keysToCheck.isEmpty { return .findBusy(exchange(&keysToCheck, with: [])) }
         guard !keysToRead.isEmpty else { return watchLocks.next().map { read($0, .watch) } }
         // An earlier command may need more than one locking round, or open a branch.
-        keysToCheck = keysToRead.map(\.key)
+        keysToCheck = keysToRead.filter { isOrdered || $0.version == nil }.map(\.key)
         return read(exchange(&keysToRead, with: []), isOrdered ? .stateDependent : .plain)
     }
 
