@@ -86,7 +86,7 @@ import Testing
             test.cluster.post(.fullPeersChanged(peers), to: primaries[0], shard: 0)
         }
         let error = try ask("SET k 2").errorLine
-        #expect(error?.outcome == (isAnnounced ? .notDone : .unknown))
+        #expect(error?.code == "DISKFULL" && error?.outcome == .notDone)
     }
 
     @Test func `an available key stays writable beside full primaries`() throws {

@@ -45,10 +45,14 @@ import Testing
     }
 
     /// Nothing announces that the arbiter lags, so only its own knowledge keeps the pops apart.
-    @Test(arguments: [false, true])
-    func `workers that race get different jobs from a lagging arbiter`(hasBug: Bool) throws {
+    @Test(arguments: [(false, FeatureLevel.highest), (false, .fourth), (true, .fourth)])
+    func `workers that race get different jobs from a lagging arbiter`(
+        hasBug: Bool, level: FeatureLevel
+    ) throws {
         let jobs = try injecting(hasBug ? .trustsLaggingArbiter : nil) {
-            let queue = try QueueCluster(nodes: 3) { $0.comparesTrees = false }
+            let queue = try QueueCluster(nodes: 3) {
+                ($0.comparesTrees, $0.featureLevel) = (false, level)
+            }
             try queue.letFallBehind(queue.primaries[0], through: queue.primaries[1])
             let workers = try queue.primaries.suffix(2).map {
                 try queue.test.send("LPOP q", at: $0)

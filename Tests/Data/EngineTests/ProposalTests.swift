@@ -1,29 +1,251 @@
-import Foundation
 import MartletInjection
 import MartletRESP
+import MartletRecords
 import Testing
 
 @testable import MartletEngine
 @testable import MartletSimulator
 
-@Suite struct ProposalTests {
-    @Test func explore() throws {
-        let env = ProcessInfo.processInfo.environment
-        let first = UInt64(env["FIRST"] ?? "0") ?? 0, count = UInt64(env["COUNT"] ?? "100") ?? 0
-        for name in (env["BUGS"] ?? "none").split(separator: ",") {
-            let bug = InjectedBug.allCases.first { "\($0)" == name }
-            var found = 0
-            try injecting(bug) {
-                for seed in first..<first + count where found < (bug == nil ? 1000 : 3) {
-                    if env["V"] != nil { FileHandle.standardError.write(Data("at \(seed)\n".utf8)) }
-                    guard let text = try Adversary.run(seed: seed) else { continue }
-                    found += 1
-                    FileHandle.standardError.write(
-                        Data(
-                            "FOUND \(name) \(bug == nil ? text : text.split(separator: "\n").prefix(2).joined(separator: " "))\n"
-                                .utf8))
-                }
-            }
+/// Each rule of ordered mode, with the sequence of events that needs it. Each returns whether it
+/// has ended well.
+private enum CounterExamples {
+    static let all: [(bug: InjectedBug, play: @Sendable () throws -> Bool)] = [
+        (.acceptsUnseenCopy, { try overwriteMissedValue(wipesWitness: false) }),
+        (.unverifiedReplicaAccepts, { try overwriteMissedValue(wipesWitness: true) }),
+        (.acceptsBesideLocks, setBesideIncrement),
+        (.acceptsBesideOwnProposal, crossingSets),
+        (.proposesWithoutOwnLock, ownLeaseEnds),
+        (.choosesByOneAcceptance, minorityOfFive),
+        (.proposesWithoutLocks, splitVoteOfFive),
+        (.repeatsDoubtfulProposals, lostAcceptance),
+        (.reusesDoubtfulDots, writeAfterAbandoning),
+        (.fallsBackWhenSlow, stalledMajority),
+        (.keepsNoReceipts, { try coordinatorIsCutOff(afterAcceptances: 2) }),
+        (.trustsOneFence, { try coordinatorIsCutOff(afterAcceptances: 1) }),
+        (.ignoresFences, { try coordinatorIsCutOff(afterAcceptances: 0) }),
+        (.trustsContestedReceipts, coordinatorMovesOn),
+        (.commitsWithoutLocks, { try delayedCommit(endsAllLocks: true) }),
+        (.readsPassMajorityLocks, { try delayedCommit(endsAllLocks: false) }),
+        (.storesIntentsWithoutLocks, updateAfterLostLocks),
+        (.skipsLockConfirmation, readAfterLostLocks),
+        (.bypassesSlowDecisions, slowDecision),
+    ]
+
+    // MARK: One key
+
+    /// Node 3 has missed a value with a later timestamp, which node 1 has accepted.
+    static func overwriteMissedValue(wipesWitness: Bool) throws -> Bool {
+        let stage = try StagedCluster()
+        stage.cluster[2].hiddenSkewMs = 2000
+        stage.cluster.network.rules[.init(from: 2, to: 3)] = .lose
+        try stage.send("SET k first", at: 2)
+        stage.releaseAll()
+        if wipesWitness {
+            stage.hold(from: [2], to: [1])
+            stage.cluster.stop(1)
+            stage.cluster.wipe(1)
+            stage.cluster.start(1)
+            stage.cluster.wait(ms: 100)
         }
+        stage.hold(from: [3], to: [2])
+        let set = try stage.send("SET k second", at: 3)
+        stage.releaseAll()
+        return try stage.reply(set) == "OK" && stage.ask("GET k", at: 2) == "second"
+    }
+
+    static func setBesideIncrement() throws -> Bool {
+        let stage = try StagedCluster()
+        stage.hold(from: [1, 3], to: [2])
+        let (increment, set) = try (stage.send("INCR k", at: 2), stage.send("SET k 100", at: 3))
+        stage.release(from: [1], to: [2])
+        stage.releaseAll()
+        return try [stage.reply(increment), stage.reply(set), stage.ask("GET k", at: 1)] == [
+            "1", "OK", "100",
+        ]
+    }
+
+    static func crossingSets() throws -> Bool {
+        let stage = try StagedCluster()
+        stage.hold(from: [1, 2], to: stage.nodes)
+        let sets = try [stage.send("SET k a", at: 1), stage.send("SET k b", at: 2)]
+        stage.release(from: [1, 2], to: [1, 2])
+        stage.releaseAll()
+        // The context and one value.
+        return try sets.map(stage.reply) == ["OK", "OK"]
+            && stage.test.ask("DGET k").strings.count == 2
+    }
+
+    static func ownLeaseEnds() throws -> Bool {
+        let stage = try StagedCluster()
+        stage.hold(from: [1], to: [2])
+        let first = try stage.send("INCR k", at: 1)
+        let lockRequests = stage.cluster.network.takeHeld(.init(from: 1, to: 2))
+        stage.releaseAll()
+        stage.cluster.wait(ms: 2100)
+        let (second, _) = try stage.sendUntilProposed("INCR k", at: 3)
+        for envelope in lockRequests { stage.cluster.mail.planArrival(envelope) }
+        stage.cluster.wait(ms: 1)
+        stage.releaseAll()
+        return try Set([stage.reply(first), stage.reply(second)]) == ["1", "2"]
+    }
+
+    static func minorityOfFive() throws -> Bool {
+        let stage = try StagedCluster(nodes: 5, n: 5)
+        let (first, _) = try stage.sendUntilProposed("INCR k", at: 1)
+        stage.release(from: [1], to: [2])
+        stage.cut(1, from: [3])
+        stage.cut(5, from: [1, 2])
+        let second = try stage.ask("INCR k", at: 5)
+        stage.releaseAll()
+        return try second == "1" && stage.reply(first) != "1"
+    }
+
+    static func splitVoteOfFive() throws -> Bool {
+        let stage = try StagedCluster(nodes: 5, n: 5)
+        stage.hold(from: [1, 5], to: stage.nodes)
+        let sets = try [stage.send("SET k a", at: 1), stage.send("SET k b", at: 5)]
+        stage.release(from: [1], to: [2])
+        stage.release(from: [5], to: [3, 4])
+        stage.release(from: [1], to: stage.nodes)
+        stage.releaseAll()
+        return try sets.map(stage.reply) == ["OK", "OK"]
+    }
+
+    static func lostAcceptance() throws -> Bool {
+        let stage = try StagedCluster()
+        let (increment, _) = try stage.sendUntilProposed("INCR k", at: 2)
+        stage.hold(from: [1], to: [2])
+        stage.pass(from: [2], to: [1])
+        for node in [1, 3] { stage.cluster.mail.reconnect(2, node) }
+        stage.releaseAll()
+        return try stage.reply(increment) == "1" && stage.ask("GET k", at: 1) == "1"
+    }
+
+    static func writeAfterAbandoning() throws -> Bool {
+        let stage = try StagedCluster()
+        try stage.send("SET k old", at: 2)
+        let (abandoned, _) = try stage.sendUntilProposed("SET k a", at: 2)
+        stage.hold(from: [1], to: [2])
+        stage.pass(from: [2], to: [1])
+        stage.cut(2, from: [1, 3])
+        _ = try stage.reply(abandoned)
+        stage.heal(2, with: [3])
+        stage.releaseAll()
+        return try stage.ask("SET k b", at: 2) == "OK"
+            && stage.cluster.ledger.takeViolations().isEmpty
+    }
+
+    /// A write that no other replica has accepted must not be stored.
+    static func stalledMajority() throws -> Bool {
+        let stage = try StagedCluster()
+        for node in [1, 3] { stage.cluster.pause(node) }
+        for text in ["INCR other", "SET k v"] { try stage.test.ask(text, at: 2) }
+        return stage.cluster[2].disk.records[ObjectKey(Array("k".utf8))] == nil
+    }
+
+    // MARK: Receipts
+
+    /// An `INCR` through a node that is no replica, up to its proposal.
+    private static func forwardIncrement() throws -> (
+        stage: StagedCluster, client: ClientConnection, coordinator: Int, others: [Int]
+    ) {
+        let stage = try StagedCluster(nodes: 4)
+        let replicas = stage.test.replicas("k")
+        let origin = stage.nodes.filter { !replicas.contains($0) }[0]
+        let (client, coordinator) = try stage.sendUntilProposed("INCR k", at: origin)
+        return (stage, client, coordinator, replicas.filter { $0 != coordinator }.sorted())
+    }
+
+    static func coordinatorIsCutOff(afterAcceptances count: Int) throws -> Bool {
+        let (stage, client, coordinator, others) = try forwardIncrement()
+        let accepting = Array(others.prefix(count))
+        stage.pass(from: [coordinator], to: accepting)
+        stage.hold(from: accepting, to: [client.node])
+        stage.cut(client.node, from: [coordinator])
+        stage.releaseAll()
+        return try stage.reply(client) == "1" && stage.ask("GET k", at: coordinator) == "1"
+    }
+
+    static func coordinatorMovesOn() throws -> Bool {
+        let (stage, client, coordinator, others) = try forwardIncrement()
+        stage.hold(from: [others[0]], to: [coordinator])
+        stage.pass(from: [coordinator], to: [others[0]])
+        stage.hold(from: [client.node], to: others)
+        stage.restart(coordinator)
+        stage.release(from: [coordinator], to: stage.nodes)
+        stage.cut(others[0], from: [coordinator])
+        let second = try stage.ask("INCR k", at: coordinator)
+        stage.releaseAll()
+        return try second == "1" && stage.reply(client) != "1"
+    }
+
+    // MARK: Transactions
+
+    /// If the block has not seen the `SET`, a `GET` after that must see the block.
+    static func delayedCommit(endsAllLocks: Bool) throws -> Bool {
+        let stage = try StagedCluster()
+        let (block, _) = try stage.sendUntilProposed("MULTI; INCR x; EXISTS y; EXEC", at: 1)
+        if !endsAllLocks { stage.restart(3) }
+        try stage.test.ask("SET y 1", at: 3)
+        let get = try stage.send("GET x", at: 3)
+        stage.cluster.wait(ms: endsAllLocks ? 1500 : 120)
+        stage.releaseAll()
+        return try stage.reply(block) == "[1, 1]" || stage.reply(get) == "1"
+    }
+
+    /// Runs a script at node 1. While it sleeps, the others forget its locks and run `between`.
+    private static func interrupt(_ script: String, by between: String) throws -> (
+        stage: StagedCluster, values: [String]
+    ) {
+        let stage = try StagedCluster()
+        try stage.send("MSET a 10 b 10", at: 1)
+        let client = try stage.send(script, at: 1)
+        stage.cluster.wait(ms: 20)
+        for node in [2, 3] { stage.restart(node) }
+        stage.cut(2, from: [1])
+        stage.hold(from: [3], to: [1])
+        try stage.test.ask(between, at: 2)
+        stage.releaseAll()
+        return (stage, try stage.test.replies(client)[0].strings)
+    }
+
+    static func updateAfterLostLocks() throws -> Bool {
+        let (stage, _) = try interrupt("[GET a, SLEEP 900, SET a $0+1, SET b 0]", by: "SET a 20")
+        return try stage.ask("GET a", at: 3) == "21"
+    }
+
+    static func readAfterLostLocks() throws -> Bool {
+        try interrupt("[GET a, SLEEP 900, GET b]", by: "SET a 20; SET b 20").values == ["20", "20"]
+    }
+
+    static func slowDecision() throws -> Bool {
+        let test = try SessionCluster(nodes: 5) { $0.hasDetectors = false }
+        let (key, up) = (ObjectKey(Array("k0".utf8)), test.replicas("k0"))
+        let decisive = test.keys { $0.count(where: up.contains) == 1 }[0]
+        let slow = (1...5).filter { !up.contains($0) }
+        try test.send("MSET \(decisive) 1 k0 1", at: slow[0])
+        for _ in 0..<1000
+        where try !test.plane(up[0]).coordination.lockService.intents.contains(key) {
+            test.cluster.wait(ms: 1)
+        }
+        for node in slow { test.cluster.pause(node) }
+        test.cluster.wait(ms: 10_000)
+        let get = try test.send("GET k0", at: up[0])
+        test.cluster.wait(ms: 3000)
+        return get.answered.allSatisfy(\.reply.isError)
+    }
+}
+
+@Suite struct ProposalTests {
+    @Test(arguments: CounterExamples.all.map(\.bug))
+    func `a counter-example ends well, and only with its rule`(bug: InjectedBug) throws {
+        let play = try #require(CounterExamples.all.first { $0.bug == bug }).play
+        #expect(try play())
+        #expect(try !injecting(bug, play))
+    }
+
+    @Test(arguments: UInt64(0)..<48)
+    func `commands are strictly serializable under dense faults`(seed: UInt64) throws {
+        #expect(try Adversary.run(seed: seed) == nil)
     }
 }

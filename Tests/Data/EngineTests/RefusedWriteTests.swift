@@ -135,13 +135,19 @@ import Testing
         #expect(ask("LPOP q", cluster) == .bulk("job0"))
     }
 
-    @Test func `a write that overtakes the news of a full disk leaves its key readable`() throws {
-        let cluster = try makeCluster()
+    /// A proposal that every replica refuses has no effect.
+    @Test(arguments: [
+        (FeatureLevel.fourth, ErrorOutcome.unknown, Int64(103)), (.highest, .notDone, 100),
+    ])
+    func `a write that overtakes the news of a full disk leaves its key readable`(
+        level: FeatureLevel, outcome: ErrorOutcome, length: Int64
+    ) throws {
+        let cluster = try makeCluster(level: level)
         let others = cluster.replicas(of: queue).suffix(2)
         for node in others { cluster.post(.spaceChanged(isLow: true), to: node, shard: 0) }
-        #expect(ask("RPUSH q a b c", cluster)?.errorLine?.outcome == .unknown)
+        #expect(ask("RPUSH q a b c", cluster)?.errorLine?.outcome == outcome)
         fill(others, cluster)
-        #expect(ask("LLEN q", cluster) == .integer(103))
+        #expect(ask("LLEN q", cluster) == .integer(length))
         #expect(ask("LPOP q", cluster) == .bulk("job0"))
     }
 

@@ -106,7 +106,8 @@ import Testing
         try test.ask("RPUSH c:a \(push); RPUSH c:b \(push); RPUSH c:c \(push)")
         test.cluster.governance.propose(
             .setBound(.init(Self.cache, sizeMax: 4000, evicts: true)), at: 1)
-        for _ in 0..<100 {
+        // A key that is larger than the excess is evicted only with some probability each time.
+        for _ in 0..<300 {
             for key in ["c:a", "c:b", "c:c"] {
                 try test.ask("LMOVE \(key) \(key) LEFT RIGHT", at: 2)
             }

@@ -14,7 +14,9 @@ import Testing
 
 @Suite struct TransactionIsolationTests {
     @Test func `a lock's holder does not wait for the transactions queued behind it`() throws {
-        let test = try SessionCluster { $0.consistency.timeoutMs = 20_000 }
+        let test = try SessionCluster {
+            ($0.consistency.timeoutMs, $0.featureLevel) = (20_000, .fourth)
+        }
         test.cluster.network.rules[.init(from: 2, to: 3)] = .lose
         let first = try test.send("[INCR k, INCR k]", at: 2)
         test.cluster.wait(ms: 20)
@@ -89,7 +91,7 @@ import Testing
     func `a transaction notices a write by a replica that has missed its lock`(
         atomicity: Keyspace.Atomicity
     ) throws {
-        let test = try SessionCluster()
+        let test = try SessionCluster { $0.featureLevel = .fourth }
         test.setKeyspace("k", atomicity)
         try test.ask("MSET ka old kb old")
         test.cluster.pause(3)
@@ -162,10 +164,15 @@ import Testing
         #expect(try (test.ask("MULTI; SET x 1; EXEC", on: watcher) != .array([.ok])) == isChange)
     }
 
-    @Test(arguments: [InjectedBug?.none, .trustsUnreadableArbiter])
-    func `commands exclude each other while their arbiter is unverified`(bug: InjectedBug?) throws {
+    @Test(arguments: [
+        (InjectedBug?.none, FeatureLevel.highest), (nil, .fourth),
+        (.trustsUnreadableArbiter, .fourth),
+    ])
+    func `commands exclude each other while their arbiter is unverified`(
+        bug: InjectedBug?, level: FeatureLevel
+    ) throws {
         try injecting(bug) {
-            let test = try SessionCluster { $0.profile.messageMs = 12 }
+            let test = try SessionCluster { ($0.profile.messageMs, $0.featureLevel) = (12, level) }
             let clients = try (0..<2).map { try test.send("PING", at: 2 + $0) }
             var seen: [Int64] = []
             for _ in 0..<4 {

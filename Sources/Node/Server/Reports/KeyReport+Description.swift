@@ -74,7 +74,9 @@ extension KeyDescription.UnknownReason {
         case .refused(.diskFull): "its disk is full"
         case .refused(.late): "the request timed out in its queue"
         case .refused(.clock): "its clock offset is too large"
-        case .refused(.locked): "has locked the key"
+        case .refused(.locked), .refused(.busy): "has locked the key"
+        case .refused(.conflict), .refused(.merged), .refused(.fenced), .refused(.noReceipt):
+            "has refused the request"
         case .refused(.leaving): "is shutting down"
         }
     }

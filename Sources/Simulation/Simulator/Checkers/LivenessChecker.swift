@@ -1,4 +1,5 @@
 internal import MartletEngine
+internal import MartletMembership
 
 /// Everybody is answered: within the request's time while faults last, unless the node ends or
 /// stands still; and once everything is healed, the cluster comes to rest within a bound.
@@ -7,6 +8,8 @@ final class LivenessChecker: Checker {
     private(set) var cases = 0
     /// Past the time that a request may take: for the disk to take the answer's store.
     private static let graceNs: UInt64 = 2_000_000_000
+    /// How long a command on a global key may be in line, behind rounds that each cross the WAN.
+    private static let globalWaitNs: UInt64 = 15_000_000_000
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
@@ -32,8 +35,19 @@ final class LivenessChecker: Checker {
             let sinceNs = max(request.atNs, scene.lastResumeNs)
             let timeoutNs = UInt64(request.consistency.timeoutMs) * 1_000_000
             guard cluster.timeNs > sinceNs + timeoutNs + Self.graceNs else { continue }
+            if cluster.timeNs <= sinceNs + Self.globalWaitNs, isInGlobalLine(number, scene) {
+                continue
+            }
             let text = scene.history.operation(number)?.text ?? "request \(number)"
             scene.fail(self, "\(text) waits at \(node.name) past its timeout")
+        }
+    }
+
+    private func isInGlobalLine(_ number: UInt64, _ scene: Scene) -> Bool {
+        guard scene.cluster.options.regions != nil, let operation = scene.history.operation(number)
+        else { return false }
+        return scene.cluster.epochs.topologies(since: operation).contains {
+            $0.featureLevel >= .proposals && !$0.isLocal(operation.key)
         }
     }
 }

@@ -1,7 +1,8 @@
-internal import MartletRecords
-internal import MartletMembership
 internal import MartletEngine
+internal import MartletMembership
+internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// Who is refused for want of replicas is told of a number that the request runs under, and of
 /// fewer than that: nobody is refused for what a policy of other keys asks for.
@@ -48,13 +49,16 @@ final class RefusalChecker: Checker {
         let isRead = operation.name == "GET" || operation.name == "DGET"
         // From level 5 on, a write of an `ordered` key can need a majority whatever it asks for.
         let isOrdered = scene.cluster.epochs.topologies(since: operation).contains {
-            $0.featureLevel >= .proposals && $0.mode(of: operation.key.bytes, otherwise: scene.cluster.options.mode) == .ordered
+            $0.featureLevel >= .proposals
+                && $0.mode(of: operation.key.bytes, otherwise: scene.cluster.options.mode)
+                    == .ordered
         }
         let majorities = isOrdered && !isRead && !ofPrimaries ? counts.map { $0 / 2 + 1 } : []
-        return majorities + ([asked] + counts.map(asked.bounded)).flatMap { numbers in
-            ofPrimaries
-                ? [numbers.pr] + (isRead ? [] : [numbers.pw])
-                : [numbers.r] + (isRead ? [] : [numbers.w, numbers.dw])
-        }
+        return majorities
+            + ([asked] + counts.map(asked.bounded)).flatMap { numbers in
+                ofPrimaries
+                    ? [numbers.pr] + (isRead ? [] : [numbers.pw])
+                    : [numbers.r] + (isRead ? [] : [numbers.w, numbers.dw])
+            }
     }
 }

@@ -127,13 +127,40 @@ extension Coordination {
         guard let round = reads.rounds[id], round.isAwaitingLocks, round.locks.isOfMajority,
             let place = round.replicas.holderPlace(of: node), round.locks.awaited.contains(place)
         else { return false }
-        if isUnfit {
-            for lane in queues.waitingLanes(of: round.queue) {
-                queues[lockOf: queues.head(of: lane)].avoided.insert(place)
-            }
-        }
+        if isUnfit { avoid(PlaceSet(place), on: round.queue) }
         failRead(id, nil, &store, &context)
         return true
+    }
+
+    /// Restarts a round that has locked a replica which would keep the lock while it fetches a
+    /// large collection, if the others are a majority. Returns whether it has.
+    @inline(never)
+    mutating func avoidFarBehind(
+        _ behind: PlaceSet, of id: UInt64, for entry: EntryID, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard let round = reads.rounds[id] else { fatalError("the read has ended") }
+        var far = PlaceSet()
+        behind.intersection(round.locks.places).subtracting(round.replicas.ownPlace).each {
+            if store.isFarBehind(round.fingerprint(at: $0), round.handle, context) {
+                far.insert($0)
+            }
+        }
+        let avoided = far.union(queues[lockOf: entry].avoided)
+        let others = context.routing.peers(in: round.replicas, asFitAs: .noSpace).subtracting(
+            avoided)
+        guard !far.isEmpty, round.replicas.isMajority(others.union(round.replicas.ownPlace)) else {
+            return false
+        }
+        avoid(far, on: round.queue)
+        failRead(id, nil, &store, &context)
+        return true
+    }
+
+    private mutating func avoid(_ places: PlaceSet, on queue: QueueID) {
+        for lane in queues.waitingLanes(of: queue) {
+            places.each { queues[lockOf: queues.head(of: lane)].avoided.insert($0) }
+        }
     }
 
     /// Runs the commands that a majority round serves. Returns whether a proposal has taken over

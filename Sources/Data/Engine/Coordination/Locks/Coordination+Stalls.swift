@@ -39,7 +39,7 @@ extension Coordination {
         where reads.rounds.look(
             id,
             {
-                $0.map { $0.isAwaitingLocks && $0.locks.isOfMajority && $0.startedNs <= slowNs }
+                $0.map { !$0.isDetached && $0.locks.isOfMajority && $0.startedNs <= slowNs }
                     == true
             })
         {
@@ -47,20 +47,40 @@ extension Coordination {
                 continue
             }
             var stalled = PlaceSet()
-            round.locks.requested.subtracting(round.replicas.ownPlace).each { place in
+            var silent = round.isAwaitingLocks ? round.locks.requested : PlaceSet()
+            for place in 0..<round.replicas.primaries
+            where round.quorum.isPending(place) && !round.isAwaitingLocks { silent.insert(place) }
+            silent.subtracting(round.replicas.ownPlace).each { place in
                 stalledPeers.probe(round.replicas.nodes[place], about: round.key, &context)
                 if context.routing.fitness(of: round.replicas.nodes[place]) >= .stalled {
                     stalled.insert(place)
                 }
             }
             let head = queues[queues.head(of: lane)].command
-            guard !stalled.isEmpty,
-                let other = planMajority(
-                    for: head.request, round.replicas, avoiding: head.lock.avoided, context),
-                other.places.intersection(stalled).isEmpty
-            else { continue }
-            failRead(id, nil, &store, &context)
+            guard !stalled.isEmpty else { continue }
+            let other = planMajority(
+                for: head.request, round.replicas, avoiding: head.lock.avoided, context)
+            if round.isAwaitingLocks && other?.places.intersection(stalled).isEmpty == true
+                || Self.needsStalledReplica(head.request, round.replicas, context)
+            {
+                failRead(id, nil, &store, &context)
+            }
         }
+    }
+
+    /// Whether the request reads more than a majority, and cannot without a stalled replica. It must
+    /// not hold locks while it waits for that.
+    static func needsStalledReplica(
+        _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
+    ) -> Bool {
+        let bounded = request.consistency.bounded(by: replicas.primaries)
+        let required = max(bounded.r, bounded.pr)
+        guard required > replicas.primaries / 2 + 1 else { return false }
+        let responsive = context.routing.peers(in: replicas, asFitAs: .noSpace).count(
+            below: replicas.primaries)
+        let reachable = context.routing.peers(in: replicas, asFitAs: .stalled).count(
+            below: replicas.primaries)
+        return responsive + 1 < required && required <= reachable + 1
     }
 
     /// Looks at the locks that are in a majority round's way.

@@ -89,11 +89,12 @@ extension Coordination {
         let isDurable = context.settings.acknowledgesDurable || wantsDurability == true
         if isDurable { context.syncSoon() }
         writes.localWrites.append(id, batch: context.batches.open, isDurable: isDurable)
-        var (rest, unreached) = (PlaceSet(first: replicas.holders), PlaceSet())
+        var (rest, failed) = (PlaceSet(first: replicas.holders), PlaceSet())
         rest = rest.subtracting(votes.accepted.union(votes.awaited).union(replicas.ownPlace))
         if !rest.isEmpty {
-            unreached = rest.intersection(context.routing.unreachedPlaces(of: replicas))
-            rest.subtracting(unreached).each {
+            failed = rest.intersection(
+                context.routing.unreachedPlaces(of: replicas).union(votes.full))
+            rest.subtracting(failed).each {
                 sendAsOrdinaryWrite(id, to: replicas.nodes[$0], &context)
             }
         }
@@ -101,7 +102,7 @@ extension Coordination {
             sendToRegions(id, after: context.batches.holdForStores, &store, &context)
         }
         end(proposal, mayBeMerged: false, keeping: votes.awaited, &store, &context)
-        unreached.each { replace($0, of: id, &store, &context) }
+        failed.each { replace($0, of: id, &store, &context) }
         votes.accepted.each {
             noteWritten(
                 id, by: replicas.nodes[$0], isDurable: votes.durable.contains($0), &store, &context
@@ -287,8 +288,8 @@ extension Coordination {
         context.counters.proposalsAbandoned += 1
         noteChanges(of: proposal, context)
         store.pin(proposal.handle)
-defer { store.unpin(proposal.handle) }
-end(proposal, mayBeMerged: !isStored, &store, &context)
+        defer { store.unpin(proposal.handle) }
+        end(proposal, mayBeMerged: !isStored, &store, &context)
         // Whoever finds its receipt must be able to tell that a later write may lack it.
         if !isStored, !proposal.receipts.isEmpty { store.storeNewActor(proposal.handle, &context) }
     }

@@ -36,6 +36,8 @@ struct Votes: Sendable {
     private(set) var durable = PlaceSet()
     /// Their connection broke before they responded, so they may have accepted it.
     private(set) var doubted = PlaceSet()
+    /// They have refused it for lack of space, as they would an ordinary write.
+    private(set) var full = PlaceSet()
     /// They would refuse it again.
     private var opposed = PlaceSet()
     /// Whether a replica has its record by a repair, which proves that another has accepted it.
@@ -90,6 +92,7 @@ struct Votes: Sendable {
         if injected(.repeatsDoubtfulProposals), reason == nil { return }
         guard let reason else { return doubted.insert(place) }
         if reason == .merged { hasSpread = true }
+        if reason == .diskFull { full.insert(place) }
         if reason == .conflict || reason == .fenced || needsLock && reason == .locked {
             opposed.insert(place)
         }

@@ -146,6 +146,9 @@ extension Coordination {
         if injected(.skipsReadRepair) { return finishRead(id, &store, &context) }
         guard !behind.isEmpty else { return finishRead(id, &store, &context) }
         let request = queues[first].command.request
+        if round.locks.isOfMajority, avoidFarBehind(behind, of: id, for: first, &store, &context) {
+            return
+        }
         // This trial can spend the pass. The write is then postponed and repairs nothing, so
         // without a repair every later round would end the same way.
         if case .write = Evaluator.evaluate(request, handle: round.handle, &store, &context),

@@ -229,6 +229,12 @@ extension Coordination {
             return .lock(handle, replicas)
         }
         if command.needsRead(replicas) {
+            if !stalledPeers.isEmpty, command.needsLock(replicas),
+                locksMajority(command.request, replicas, context),
+                Self.needsStalledReplica(command.request, replicas, context)
+            {
+                return .wait(.retry)
+            }
             let isAttached =
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
             return isAttached ? .done : .read(handle, replicas)
