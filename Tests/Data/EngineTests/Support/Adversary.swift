@@ -153,6 +153,7 @@ struct Adversary {
         }
         if !history.isSerializable { faults.append("no serial order explains the replies") }
         // The ledger does not see the dots that a branch makes.
-        return faults + cluster.violations + (workload == .transactions ? [] : cluster.ledger.takeViolations())
+        return faults + cluster.violations
+            + (workload == .transactions ? [] : cluster.ledger.takeViolations())
     }
 }

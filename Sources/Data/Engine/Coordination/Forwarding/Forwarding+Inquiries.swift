@@ -146,6 +146,9 @@ extension Coordination {
                 stalledPeers.probe(
                     attempt.node, about: queues[forward.entry].command.request.key, &context)
             }
+            if isSlow, forward.inquest == nil, stalledPeers.contains(attempt.node) {
+                abandonStep(number, of: forward.entry, at: attempt.node, &store, &context)
+            }
             guard let inquest = forward.inquest,
                 inquest.askedNs.map({ nowNs >= $0 + StalledPeers.silenceNs })
                     ?? (isSlow && stalledPeers.contains(attempt.node))
@@ -158,6 +161,28 @@ extension Coordination {
                 conclude(number, .unknown, &store, &context)
             }
         }
+    }
+
+    /// Lets a transaction go on without a stalled node, as if its connection had broken.
+    private mutating func abandonStep(
+        _ number: UInt64, of entry: EntryID, at node: NodeNumber, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let request = queues[entry].command.request
+        guard
+            request.operation.isDecision
+                || request.operation.transactionStep?.mayBeRepeated == true,
+            !context.routing.access(to: request.key).isLogged,
+            case let replicas = context.routing.replicas(of: request.key),
+            replicas.isMajority(context.routing.peers(in: replicas, asFitAs: .noSpace))
+        else { return }
+        guard request.kind == .begin else {
+            return noteFailure(of: number, at: node, nil, &store, &context)
+        }
+        // That node may yet open a branch, so the transaction needs a new ID.
+        var reply: [UInt8] = []
+        ReplyEncoder.betweenNodes.encode(TransactionStep.lost, into: &reply)
+        noteResponse(.forwarded(id: number, reply: reply), from: node, &store, &context)
     }
 
     mutating func noteFinding(

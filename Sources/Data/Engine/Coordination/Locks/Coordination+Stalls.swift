@@ -86,6 +86,12 @@ extension Coordination {
     /// Looks at the locks that are in a majority round's way.
     private mutating func reviewLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
+        // A round that arrives later then need not wait for the probe.
+        for (node, key) in lockService.keyLocks.holders(
+            sinceNs: nowNs - min(nowNs, StalledPeers.silenceNs))
+        {
+            stalledPeers.probe(node, about: key, &context)
+        }
         for (key, locks) in lockService.keyLocks.lines {
             let holder = locks.first { $0.isGranted && $0.isExclusive }
             let isBehindClaim =

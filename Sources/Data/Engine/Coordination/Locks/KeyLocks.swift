@@ -133,6 +133,31 @@ struct KeyLocks: Sendable {
             .map { (locks.keys[$0], locks.values[$0]) }
     }
 
+    /// The peers whose majority rounds have had a lock since then, each with one such key.
+    func holders(sinceNs: UInt64) -> [(node: NodeNumber, key: ObjectKey)] {
+        var found: [(node: NodeNumber, key: ObjectKey)] = []
+        for index in locks.keys.indices {
+            for lock in locks.values[index]
+            where lock.isOfMajority && lock.isGranted && lock.sinceNs <= sinceNs {
+                guard let node = lock.check?.node, !found.contains(where: { $0.node == node })
+                else { continue }
+                found.append((node, locks.keys[index]))
+            }
+        }
+        return found
+    }
+
+    /// Whether the transaction has the lock through this coordinator. A `begin` that was sent to a
+    /// second one may have taken it later.
+    ///
+    /// - Parameter link: nil for this shard.
+    func isHeld(by id: TransactionID, through link: LinkID?, on key: ObjectKey) -> Bool {
+        contains(on: key) {
+            $0.claim?.id == id && $0.isGranted && !$0.isRecovering
+                && (!$0.isOfMajority || $0.owner.link == link)
+        }
+    }
+
     func contains(_ owner: Owner, on key: ObjectKey) -> Bool {
         locks.index(of: key).map { locks.values[$0].contains { $0.owner == owner } } ?? false
     }

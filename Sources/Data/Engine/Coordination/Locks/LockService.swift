@@ -206,7 +206,7 @@ struct LockService: Sendable {
         guard context.accepts(header, about: key) else {
             return context.refuse(number, .epoch, link)
         }
-        var isHeld = keyLocks.isHeld(by: id, on: key)
+        var isHeld = keyLocks.isHeld(by: id, through: link, on: key)
         if injected(.storesIntentsWithoutLocks) { isHeld = true }
         guard isHeld else { return context.refuse(number, .locked, link) }
         if record.isEmpty, context.routing.featureLevel >= .proposals {

@@ -49,7 +49,7 @@ extension Participant {
         guard !lockService.intents.isFull else {
             return replies.rejectAsFull(request, commandCount: commandCount, &context)
         }
-        guard lockService.keyLocks.isHeld(by: id, on: request.key) else {
+        guard lockService.keyLocks.isHeld(by: id, through: nil, on: request.key) else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
         if !record.isEmpty { lockService.intents.add(record, of: id, on: request.key, &context) }
@@ -63,7 +63,7 @@ extension Participant {
         of branch: Branch, for request: Request, _ lockService: inout LockService,
         _ replies: inout Replies, _ context: inout ShardContext
     ) {
-        guard lockService.keyLocks.isHeld(by: branch.id, on: request.key) else {
+        guard lockService.keyLocks.isHeld(by: branch.id, through: nil, on: request.key) else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
         sendIntent(

@@ -335,7 +335,9 @@ extension Coordination {
                     || proposals.table.contains(request.key)
             {
                 // The key has become `ordered` since it arrived, and another read would not help.
-                if request.kind == .plain, request.operation.kind == .readModifyWrite, request.operation.readsReplicas {
+                if request.kind == .plain, request.operation.kind == .readModifyWrite,
+                    request.operation.readsReplicas
+                {
                     queues.update(id) { $0.kind = .stateDependent }
                 }
                 break
