@@ -1,3 +1,4 @@
+import Foundation
 import MartletInjection
 import MartletRESP
 import MartletRecords
@@ -244,7 +245,10 @@ private enum CounterExamples {
         #expect(try !injecting(bug, play))
     }
 
-    @Test(arguments: UInt64(0)..<48)
+    private static let firstSeed =
+        ProcessInfo.processInfo.environment["MARTLET_FUZZ_SEED"].flatMap { UInt32($0) } ?? 0
+
+    @Test(arguments: UInt64(firstSeed)..<UInt64(firstSeed) + 48)
     func `commands are strictly serializable under dense faults`(seed: UInt64) throws {
         #expect(try Adversary.run(seed: seed) == nil)
     }
