@@ -245,6 +245,21 @@ private enum CounterExamples {
         #expect(try !injecting(bug, play))
     }
 
+    @Test func `a SET is stored beside a restored replica only once the third is gone`() throws {
+        let stage = try StagedCluster()
+        try stage.send("SET k old", at: 1)
+        stage.cluster.pause(3)
+        stage.cluster.stop(2)
+        stage.cluster.wipe(2)
+        stage.cluster.start(2)
+        stage.cluster.wait(ms: 2000)
+        #expect(try stage.test.ask("SET k early").isError)
+        stage.cluster.crash(3, losesPower: false)
+        stage.cluster.wait(ms: 1000)
+        #expect(try stage.ask("SET k new", at: 1) == "OK")
+        #expect(try stage.test.ask("INCR n").errorLine?.outcome == .notDone)
+    }
+
     private static let firstSeed =
         ProcessInfo.processInfo.environment["MARTLET_FUZZ_SEED"].flatMap { UInt32($0) } ?? 0
 

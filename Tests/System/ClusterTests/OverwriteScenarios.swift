@@ -175,7 +175,7 @@ extension ClusterScenarios.OverwriteScenarios {
             try carryOut(one.through, on: key, at: behind)
             try expect(one, key, at: cluster[1])
         }
-        #expect(try behind.metric("martlet_coverings_total") > 0)
+        #expect(try behind.metric("martlet_proposals_refused_total") > 0)
         try heal(cluster)
         for (one, key) in zip(Self.cases, keys) {
             for node in cluster.nodes { try expect(one, key, at: node) }

@@ -248,6 +248,7 @@ struct Coordination: Sendable {
         case .read where refusal == .locked || lacksArbiter(id, node, refusal, &context):
             backOff(id, &store, &context)
         case .read:
+            if refusal == .unreadable || refusal == .corrupt { noteLostCopy(of: node, in: id) }
             noteRead(id, .failed, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)
         case .write: noteFailure(ofWrite: id, at: node, refusal, &store, &context)

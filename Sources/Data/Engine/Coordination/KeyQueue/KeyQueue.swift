@@ -132,6 +132,8 @@ struct LockState: Sendable {
     var isAlone = false
     /// The places that have failed its majority rounds.
     var avoided = PlaceSet()
+    /// Those of them that are unverified, or cannot read the key.
+    var lostCopies = PlaceSet()
     /// Until when a transaction at another replica counts as holding its key.
     var busyUntilNs: UInt64 = 0
 }

@@ -157,6 +157,47 @@ extension Coordination {
         return true
     }
 
+    @inline(never)
+    mutating func noteLostCopy(of node: NodeNumber, in id: UInt64) {
+        guard let round = reads.rounds[id], round.isAwaitingLocks,
+            let place = round.replicas.holderPlace(of: node)
+        else { return }
+        for lane in queues.waitingLanes(of: round.queue) {
+            queues[lockOf: queues.head(of: lane)].lostCopies.insert(place)
+        }
+    }
+
+    /// Ends a command for which no majority is left to lock.
+    ///
+    /// A replica that has lost its copy may never accept a proposal again while another is gone. If
+    /// such replicas are all that is in the way, a blind write is stored as if they were gone too.
+    @inline(never)
+    mutating func endWithoutMajority(
+        _ command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        var (command, intact) = (command, PlaceSet())
+        for place in 0..<replicas.holders
+        where !command.lock.lostCopies.contains(place)
+            && !context.routing.isGone(replicas.nodes[place])
+        {
+            intact.insert(place)
+        }
+        if command.request.kind == .plain, command.request.operation.kind == .blindWrite,
+            !replicas.isMajority(intact), !lockService.meetsTransaction(command)
+        {
+            command.lock.need = .waived
+            return evaluate(command, on: handle, replicas, &store, &context)
+        }
+        let required = max(replicas.primaries / 2 + 1, 2)
+        let peers = context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(
+            command.lock.avoided)
+        let error = CoordinationError.unreachable(
+            min(1 + peers.count(below: replicas.primaries), required - 1), of: required,
+            arePrimaries: false)
+        rejectForQuorum(command.request.origin, error, &context)
+    }
+
     private mutating func avoid(_ places: PlaceSet, on queue: QueueID) {
         for lane in queues.waitingLanes(of: queue) {
             places.each { queues[lockOf: queues.head(of: lane)].avoided.insert($0) }

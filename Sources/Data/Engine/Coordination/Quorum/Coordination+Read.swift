@@ -41,7 +41,7 @@ extension Coordination {
                     for: queues[head].command.request, replicas,
                     avoiding: queues[lockOf: head].avoided, context)
             else {
-                rejectWithoutMajority(dequeue(head), replicas, &context)
+                endWithoutMajority(dequeue(head), handle, replicas, &store, &context)
                 return false
             }
             let quorum =
@@ -159,19 +159,6 @@ extension Coordination {
         return (
             ReadQuorum(own: own, order: order, primaries: replicas.primaries, r: r, pr: pr), order
         )
-    }
-
-    @inline(never)
-    private mutating func rejectWithoutMajority(
-        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
-    ) {
-        let required = max(replicas.primaries / 2 + 1, 2)
-        let peers = context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(
-            command.lock.avoided)
-        let error = CoordinationError.unreachable(
-            min(1 + peers.count(below: replicas.primaries), required - 1), of: required,
-            arePrimaries: false)
-        rejectForQuorum(command.request.origin, error, &context)
     }
 
     private static func unreachable(
