@@ -260,6 +260,19 @@ private enum CounterExamples {
         #expect(try stage.test.ask("INCR n").errorLine?.outcome == .notDone)
     }
 
+    /// It has a locking round, but makes no proposal.
+    @Test func `a DPUT that has waited for a transaction leaves the key queues intact`() throws {
+        let test = try SessionCluster()
+        try test.send("[INCR k, SLEEP 100]")
+        test.cluster.wait(ms: 50)
+        let put = test.cluster.submit(["DPUT", "k", "", "v"].map { Array($0.utf8) }, at: 2)
+        test.cluster.wait(ms: 200)
+        #expect(test.cluster.clients[put].reply?.isError == false)
+        for client in try (0..<8).map({ try test.send("INCR n\($0)", at: 2) }) {
+            #expect(try test.replies(client) == [.integer(1)])
+        }
+    }
+
     private static let firstSeed =
         ProcessInfo.processInfo.environment["MARTLET_FUZZ_SEED"].flatMap { UInt32($0) } ?? 0
 

@@ -114,10 +114,12 @@ public enum StepResult {
             if case .array(let parts) = reply {
                 (inner, isReplicated) = (parts.first ?? .null, true)
             }
-            switch inner {
-            case .bulk(let record): self.init(.record(record), isReplicated: isReplicated)
-            case .integer: self.init(.tooLarge, isReplicated: isReplicated)
-            default: self.init(.none, isReplicated: isReplicated)
+            if case .bulk(let record) = inner {
+                self.init(.record(record), isReplicated: isReplicated)
+            } else if case .integer = inner {
+                self.init(.tooLarge, isReplicated: isReplicated)
+            } else {
+                self.init(.none, isReplicated: isReplicated)
             }
         }
 
@@ -180,10 +182,10 @@ public enum StepResult {
         case committed(record: [UInt8])
 
         public init(success reply: Reply) {
-            switch reply {
-            case .null: self = .aborted
-            case .bulk(let record): self = .committed(record: record)
-            default: self = .accepted
+            if case .bulk(let record) = reply {
+                self = .committed(record: record)
+            } else {
+                self = reply == .null ? .aborted : .accepted
             }
         }
 

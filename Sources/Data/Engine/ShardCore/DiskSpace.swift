@@ -1,7 +1,7 @@
 /// What this node may still write, as its disk fills. `WriteOutlook` applies the same rules to the
 /// other replicas of a write.
 ///
-/// Below `disk-floor`, what is left is the *reserve*. It is kept for writes that free space, or that
+/// Below `disk-floor`, what is left is the *reserve*. It is kept for writes that free space or
 /// finish what has been promised. Once that is used up too, no batch is written at all.
 struct DiskSpace: Sendable {
     enum Use {

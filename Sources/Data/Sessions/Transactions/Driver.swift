@@ -229,8 +229,10 @@ final class Driver {
             balance = SpaceBalance()
             restart()
         case .permanent: end(failure.clientError(.notDone))
-        case _ where group.first.failures <= Transaction.failuresMax: restart()
-        default: end(failure.clientError(.notDone))
+        case .busy, .lost, .needsLog, .needsGlobalDecision, .tooLarge, .noQuorum, .overloaded,
+            .diskFull, .other:
+            guard group.first.failures > Transaction.failuresMax else { return restart() }
+            end(failure.clientError(.notDone))
         }
     }
 

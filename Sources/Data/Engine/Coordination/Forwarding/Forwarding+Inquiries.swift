@@ -134,7 +134,7 @@ extension Forwarding {
 }
 
 extension Coordination {
-    /// Probes the coordinators that are slow to reply, and inquires about the writes of silent ones.
+    /// Probes coordinators that are slow to reply, and inquires about the writes of silent ones.
     mutating func reviewForwards(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
         for number in forwarding.requests.ids {

@@ -259,7 +259,10 @@ extension Coordination {
             case .write:
                 // Commands that follow it must not show it before it is replicated.
                 perform(evaluation, for: dequeue(id), handle, replicas, &store, &context)
-                unassignLanes(of: result.queue)
+                // The caller closes this lane if it is empty.
+                for other in queues.waitingLanes(of: result.queue) {
+                    if case .read = queues[other].wait { queues.unassignRead(from: other) }
+                }
                 return nil
             case .reply
             where !queues[id].command.needsRead(replicas) || request.operation.kind == .blindWrite:
@@ -280,12 +283,5 @@ extension Coordination {
 
     mutating func unassignLanes(of queue: QueueID) {
         forEachServedLane(of: queue) { $0.queues.unassignRead(from: $1) }
-    }
-}
-
-extension Routing {
-    /// The order in which every round locks: by region, and then by number.
-    func lockRank(of node: NodeNumber) -> UInt32 {
-        UInt32(regions.areSeveral ? regions.region(of: node) : 0) << 16 | UInt32(node.rawValue)
     }
 }

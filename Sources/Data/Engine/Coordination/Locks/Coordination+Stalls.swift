@@ -68,8 +68,8 @@ extension Coordination {
         }
     }
 
-    /// Whether the request reads more than a majority, and cannot without a stalled replica. It must
-    /// not hold locks while it waits for that.
+    /// Whether the request reads more than a majority, and cannot without a stalled replica. It
+    /// must not hold locks while it waits for that.
     static func needsStalledReplica(
         _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
     ) -> Bool {

@@ -15,9 +15,8 @@ internal import MartletReplication
 extension LockService {
     @inline(__always)
     func meetsTransaction(_ command: PendingCommand) -> Bool {
-        if injected(.readsPassTransactions), command.request.operation.kind == .read {
-            return false
-        }
+        var isRead: Bool { command.request.operation.kind == .read }
+        if injected(.readsPassTransactions), isRead { return false }
         return keyLocks.claimCount > 0 && command.lock.need != .behindTransaction
             && command.request.kind != .watch
             && keyLocks.claimsEndNs(on: command.request.key) != nil

@@ -1,3 +1,4 @@
+internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
@@ -46,6 +47,11 @@ extension ShardContext {
 }
 
 extension Routing {
+    /// The order in which every round locks: by region, and then by number.
+    func lockRank(of node: NodeNumber) -> UInt32 {
+        UInt32(regions.areSeveral ? regions.region(of: node) : 0) << 16 | UInt32(node.rawValue)
+    }
+
     func canReachMajority(of replicas: ReplicaSet) -> Bool {
         replicas.isMajority(
             PlaceSet(first: replicas.holders).subtracting(unreachedPlaces(of: replicas)))
