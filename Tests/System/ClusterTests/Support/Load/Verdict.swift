@@ -30,9 +30,13 @@ extension Cluster {
         try waitUntilReady()
         let survey = try Survey(self, keys: record.history.keys)
         if catchUp == .reads { try survey.repair() }
+        // An abandoned proposal can be on one replica, and its coordinator has no hint of it.
+        let unanswered = Set(record.history.writes.events.filter { $0.end == nil }.map(\.key))
+        let doubtful = try Survey(self, keys: record.history.keys.filter(unanswered.contains))
         var ending = try survey.read()
         do {
             try wait(for: "the replicas to be equal", within: .seconds(30)) {
+                try? doubtful.repair()
                 ending = try survey.read()
                 return ending.disagreements.isEmpty
             }
