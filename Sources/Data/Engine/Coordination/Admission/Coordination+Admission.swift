@@ -234,7 +234,7 @@ extension Coordination {
         guard let replicas else {
             replies.failedWrites.beginProbe(
                 of: subject, for: command.sequence, nowNs: context.now.monotonicNs)
-            logs.probe(probe, handle, &queues, &replies, &store, &context)
+            logs.probe(probe, handle, &store, &context)
             return .wait(.retry)
         }
         return sendProbe(probe, of: subject, handle, replicas, &store, &context)

@@ -92,7 +92,8 @@ extension Coordination {
         case .queue(let queue): resume(queue, token, handle, &store, &context)
         case .supersede(let overwrite): supersede(overwrite, handle, &store, &context)
         case .logged(let write):
-            logs.apply(write, to: handle, &storeWaiters, &queues, &replies, &store, &context)
+            let outcome = logs.apply(write, to: handle, &storeWaiters, &store, &context)
+            logs.conclude(write, outcome, &queues, &replies, &context)
             logs.reviewLog(
                 context.routing.partition(of: write.key), &storeWaiters, &queues, &replies, &store,
                 &context)

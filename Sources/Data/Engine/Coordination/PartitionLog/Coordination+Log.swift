@@ -1,10 +1,13 @@
 internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
+internal import MartletRESP
+internal import MartletRecords
 
 /// Running the head of a queue through `PartitionLogs`.
 extension Coordination {
@@ -15,10 +18,20 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Step? {
         let access = context.routing.access(to: command.request.key)
-        if let step = logs.route(command, access, conditions, &queues, &replies, &store, &context) {
-            return step
+        if access.isDraining, command.request.kind != .step,
+            !command.request.isPartOfSlotTransaction
+        {
+            // The change may be waiting for another key of its transaction.
+            guard command.request.kind == .begin,
+                context.now.monotonicNs >= command.arrivedNs + Branch.shortLeaseNs
+            else { return .wait(.retry) }
+            respond(to: command.request.origin, TransactionStep.lost, &context)
+            return .done
         }
         guard access.isLogged else { return nil }
+        if let step = logs.route(command, conditions, &queues, &replies, &store, &context) {
+            return step
+        }
         let partition = context.routing.partition(of: command.request.key)
         return runLogged(command, partition, turn, &store, &context)
     }
@@ -69,18 +82,102 @@ extension Coordination {
         {
             return step
         }
-        return logs.run(
-            command, &staged, after: pending?.index ?? 0, handle, partition, participant.branches,
-            &queues, &replies, &store, &context)
+        return runStaged(command, &staged, after: pending?.index ?? 0, handle, &store, &context)
     }
 
-    mutating func receiveLogMessage(
-        _ message: LogMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+    /// - Parameter pending: the index of the key's last write that is not applied yet, or 0.
+    private mutating func runStaged(
+        _ command: PendingCommand, _ staged: inout StagedObject, after pending: UInt64,
+        _ handle: CacheHandle, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step {
+        let partition = context.routing.partition(of: command.request.key)
+        var (last, expiryMs) = (pending, UInt64(0))
+        // Another leader's clock may be slower.
+        var removal = staged.base.removalOfExpired(nowMs: context.ttlClockMs)
+        if injected(.expiresWithoutLogging) { removal = nil }
+        if let removal, !staged.base.isVacated {
+            expiryMs = min(staged.base.deadlineMs ?? .max, context.ttlClockMs)
+            logs.stage(.plain(removal), in: &staged, nowMs: context.ttlClockMs, &context)
+            guard let entry = logs.log(staged, partition, &store, &context) else {
+                return .wait(.retry)
+            }
+            last = entry
+            staged = store.privateCopy(of: handle, as: staged.entry.object)
+        }
+        if command.request.kind == .begin {
+            beginLogged(command, staged, after: last, expiryMs: expiryMs, partition, &context)
+        } else {
+            evaluateLogged(command, &staged, after: last, partition, &store, &context)
+            store.withEntry(handle) { $0.usedSeconds = staged.entry.usedSeconds }
+        }
+        return .done
+    }
+
+    private mutating func beginLogged(
+        _ command: PendingCommand, _ staged: StagedObject, after last: UInt64, expiryMs: UInt64,
+        _ partition: PartitionID, _ context: inout ShardContext
     ) {
-        logs.receive(
-            message, from: node, link: link, header, conditions, &storeWaiters, &queues, &replies,
-            &store, &context)
+        guard let claim = command.request.claim else { fatalError("the command claims nothing") }
+        guard
+            participant.branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context)
+        else { return respond(to: command.request.origin, TransactionStep.lost, &context) }
+        guard
+            replies.admitValue(
+                of: staged.base.payloadSize, isSpilled: staged.isBaseSpilled, command.request,
+                &context)
+        else { return }
+        logs.lock(command.request.key, for: claim, staged, expiryMs: expiryMs, partition, &context)
+        logs.holdRead(.ok, to: command, until: last, &queues, &replies, &context)
+    }
+
+    private mutating func evaluateLogged(
+        _ command: PendingCommand, _ staged: inout StagedObject, after last: UInt64,
+        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (request, nowMs) = (command.request, context.now.wallMs)
+        switch Evaluator.evaluate(request, onLarge: &staged.entry, &context) {
+        case .reply(let reply, let isFound):
+            context.counters.reads += 1
+            if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
+            logs.holdRead(reply, to: command, until: last, &queues, &replies, &context)
+        case .write(var reply, var mutation):
+            if WriteNeeds(mutation, of: request.operation).consumes,
+                replies.rejectAfterFailure(command, nil, &context)
+            {
+                return
+            }
+            // A forged context must not supersede later writes.
+            if case .dynamo(let value, var seen) = mutation,
+                seen.context.highestCounter(of: .log) > staged.base.context.counter(of: .log)
+            {
+                seen = Sighting()
+                mutation = .dynamo(value: value, seen: seen)
+            }
+            let dot = logs.stage(mutation, in: &staged, nowMs: nowMs, &context)
+            var plain: Mutation?
+            if case .plain(let inner) = mutation { plain = inner }
+            if case .dynamo(_, let seen) = mutation {
+                let exceptionsMax = context.settings.tokenExceptionsMax
+                reply = .bulk(
+                    Evaluator.token(
+                        of: &staged.entry, seen: seen, dot, exceptionsMax: exceptionsMax))
+            }
+            if context.feed.isOn {
+                let events = KeyEvent.all(
+                    of: request.operation, partOf: nil, plain,
+                    existed: staged.base.isLive(nowMs: nowMs),
+                    exists: staged.entry.object.isLive(nowMs: nowMs))
+                replies.noteChange(by: request, events: events, context.feed)
+            }
+            guard let index = logs.log(staged, partition, &store, &context) else {
+                let error =
+                    staged.isCorrupt
+                    ? CoordinationError.unreadable
+                    : CoordinationError.recordTooLarge(context.settings)
+                return replies.respond(to: request.origin, error, &context)
+            }
+            logs.hold(reply, to: command, until: index, partition, &context)
+        }
     }
 
     /// Call after the routing has adopted a topology.

@@ -7,6 +7,15 @@ internal import MartletRecords
 
 /// A committed write on its way into the store.
 struct LoggedWrite: Sendable {
+    /// The result of an attempt to apply it.
+    enum Outcome {
+        case applied, failed
+        /// It is resumed when the cells arrive.
+        case fetchingCells
+        /// No replica has what its patch builds on.
+        case baseLost
+    }
+
     let key: ObjectKey
     let record: [UInt8]
     let ballot: LogBallot
@@ -26,7 +35,8 @@ extension PartitionLogs {
             let write = LoggedWrite(
                 key: ObjectKey(key), record: record, ballot: ballot, index: index)
             if let handle = store.find(write.key, &context) {
-                apply(write, to: handle, &storeWaiters, &queues, &replies, &store, &context)
+                let outcome = apply(write, to: handle, &storeWaiters, &store, &context)
+                conclude(write, outcome, &queues, &replies, &context)
                 continue
             }
             let token = storeWaiters.add(
@@ -40,12 +50,9 @@ extension PartitionLogs {
 
     mutating func apply(
         _ write: LoggedWrite, to handle: CacheHandle, _ storeWaiters: inout StoreWaiters,
-        _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        guard context.routing.replicas(of: write.key).isStoredHere else {
-            return finish(write, isApplied: false, &queues, &context)
-        }
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> LoggedWrite.Outcome {
+        guard context.routing.replicas(of: write.key).isStoredHere else { return .failed }
         var hasMergedSources = write.sources.isEmpty
         if let source = write.sources.last, let fetched = store.takeFetched(write.key, from: source)
         {
@@ -63,32 +70,26 @@ extension PartitionLogs {
             }
             context.work.noteStored(bytes: write.record.count)
             if refusal == nil { retractExpiry(avertedBy: write, &store, context) }
-            finish(write, isApplied: refusal == nil, &queues, &context)
-        case .incomplete where !hasMergedSources: finish(write, isApplied: false, &queues, &context)
-        case .incomplete:
-            fetchCells(for: write, handle, &storeWaiters, &queues, &replies, &store, &context)
+            return refusal == nil ? .applied : .failed
+        case .incomplete where !hasMergedSources: return .failed
+        case .incomplete: return fetchCells(for: write, handle, &storeWaiters, &store, &context)
         case .corrupt:
             // Every replica refuses it, and none may wait for it forever.
             context.counters.corruptRecords += 1
-            finish(write, isApplied: true, &queues, &context)
+            return .applied
         }
     }
 
     /// What a patch builds on has left the log, so a majority stores it.
     private mutating func fetchCells(
         for write: LoggedWrite, _ handle: CacheHandle, _ storeWaiters: inout StoreWaiters,
-        _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> LoggedWrite.Outcome {
         let stamp = (try? ObjectPatch(decoding: write.record))?.head.latestStamp ?? .zero
-        guard stamp > context.routing.flushStamp else {
-            return finish(write, isApplied: true, &queues, &context)
-        }
+        guard stamp > context.routing.flushStamp else { return .applied }
         let partition = context.routing.partition(of: write.key)
         // An earlier entry may bring it.
-        guard write.index == all[partition.index].replica.applied + 1 else {
-            return finish(write, isApplied: false, &queues, &context)
-        }
+        guard write.index == all[partition.index].replica.applied + 1 else { return .failed }
         let isLeader = write.ballot.node == context.routing.node
         let members =
             isLeader ? LogQuorum(of: partition, &context.routing).members : [write.ballot.node]
@@ -98,17 +99,26 @@ extension PartitionLogs {
         }
         guard !untried.isEmpty else {
             // A follower has merged the leader's copy, which is from after this entry.
-            return isLeader
-                ? skip(write, &queues, &replies, &context)
-                : finish(write, isApplied: true, &queues, &context)
+            return isLeader ? .baseLost : .applied
         }
         var next = write
         next.sources += untried.filter(context.routing.canReach).prefix(1)
         guard next.sources.count > write.sources.count, let node = next.sources.last,
             storeWaiters.awaitCells(
-                for: .logged(next), of: handle, from: node, &store,
-                &context)
-        else { return finish(write, isApplied: false, &queues, &context) }
+                for: .logged(next), of: handle, from: node, &store, &context)
+        else { return .failed }
+        return .fetchingCells
+    }
+
+    mutating func conclude(
+        _ write: LoggedWrite, _ outcome: LoggedWrite.Outcome, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ context: inout ShardContext
+    ) {
+        switch outcome {
+        case .applied, .failed: finish(write, isApplied: outcome == .applied, &queues, &context)
+        case .fetchingCells: break
+        case .baseLost: skip(write, &queues, &replies, &context)
+        }
     }
 
     /// Passes over a patch whose base no replica has, since it would stop the log for good.

@@ -17,22 +17,12 @@ extension PartitionLogs {
     /// A key whose counter is ten years ahead got it from a client, in another mode.
     private static let counterLeadMsMax: UInt64 = 3650 * 86_400_000
 
-    /// Nil if the key is not linearizable, or this node leads and the command may run.
+    /// Nil if this node leads and the command may run.
     mutating func route(
-        _ command: PendingCommand, _ access: (isLogged: Bool, isDraining: Bool),
-        _ conditions: NodeConditions, _ queues: inout KeyQueues, _ replies: inout Replies,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ command: PendingCommand, _ conditions: NodeConditions, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Coordination.Step? {
         let request = command.request
-        if access.isDraining, request.kind != .step, !request.isPartOfSlotTransaction {
-            // The change may be waiting for another key of its transaction.
-            guard request.kind == .begin,
-                context.now.monotonicNs >= command.arrivedNs + Branch.shortLeaseNs
-            else { return .wait(.retry) }
-            replies.respond(to: request.origin, TransactionStep.lost, &context)
-            return .done
-        }
-        guard access.isLogged else { return nil }
         if let reply = Self.refusal(ofLogged: request) {
             replies.respond(to: request.origin, reply, &context)
             return .done
@@ -42,11 +32,13 @@ extension PartitionLogs {
         if hasLock(for: request, partition) {
             return continueLock(command, partition, &queues, &replies, &store, &context)
         }
-        if let step = findLeader(
-            for: command, partition, conditions, &queues, &replies, &store, &context)
-        {
+        if let step = findLeader(for: command, partition, conditions, &replies, &context) {
             return step
         }
+        guard
+            all[partition.index].look({ $0.hasRole })
+                || campaign(for: partition, &queues, &store, &context)
+        else { return .wait(.retry) }
         var isServing =
             all[partition.index].state.map { $0.isServing && $0.resignNs == .max } ?? false
         if injected(.servesBeforeEmptyEntry), isFirstLeader(of: partition) { isServing = true }
@@ -80,98 +72,9 @@ extension PartitionLogs {
         }
     }
 
-    // MARK: Evaluating
-
     /// The highest counter that a key can have unless it was forged.
     func counterMax(_ now: Now) -> UInt64 {
         max(counter, (now.wallMs + Self.counterLeadMsMax) * 1000)
-    }
-
-    /// - Parameter pending: the index of the key's last write that is not applied yet, or 0.
-    mutating func run(
-        _ command: PendingCommand, _ staged: inout StagedObject, after pending: UInt64,
-        _ handle: CacheHandle, _ partition: PartitionID, _ branches: Branches,
-        _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) -> Coordination.Step {
-        var (last, expiryMs) = (pending, UInt64(0))
-        // Another leader's clock may be slower.
-        var removal = staged.base.removalOfExpired(nowMs: context.ttlClockMs)
-        if injected(.expiresWithoutLogging) { removal = nil }
-        if let removal, !staged.base.isVacated {
-            expiryMs = min(staged.base.deadlineMs ?? .max, context.ttlClockMs)
-            stage(.plain(removal), in: &staged, nowMs: context.ttlClockMs, &context)
-            guard let entry = log(staged, partition, &store, &context) else {
-                return .wait(.retry)
-            }
-            last = entry
-            staged = store.privateCopy(of: handle, as: staged.entry.object)
-        }
-        if command.request.kind == .begin {
-            beginLock(
-                command, staged, after: last, expiryMs: expiryMs, partition, branches, &queues,
-                &replies, &context)
-        } else {
-            evaluateLogged(
-                command, &staged, after: last, partition, &queues, &replies, &store, &context)
-            store.withEntry(handle) { $0.usedSeconds = staged.entry.usedSeconds }
-        }
-        return .done
-    }
-
-    private mutating func evaluateLogged(
-        _ command: PendingCommand, _ staged: inout StagedObject, after last: UInt64,
-        _ partition: PartitionID, _ queues: inout KeyQueues, _ replies: inout Replies,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let (request, nowMs) = (command.request, context.now.wallMs)
-        switch Evaluator.evaluate(request, onLarge: &staged.entry, &context) {
-        case .reply(let reply, let isFound):
-            context.counters.reads += 1
-            if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
-            hold(
-                reply, to: command, until: last, isWrite: false, partition, &queues, &replies,
-                &context)
-        case .write(var reply, var mutation):
-            if WriteNeeds(mutation, of: request.operation).consumes,
-                replies.rejectAfterFailure(command, nil, &context)
-            {
-                return
-            }
-            // A forged context must not supersede later writes.
-            if case .dynamo(let value, var seen) = mutation,
-                seen.context.highestCounter(of: .log) > staged.base.context.counter(of: .log)
-            {
-                seen = Sighting()
-                mutation = .dynamo(value: value, seen: seen)
-            }
-            let dot = stage(mutation, in: &staged, nowMs: nowMs, &context)
-            var plain: Mutation?
-            if case .plain(let inner) = mutation { plain = inner }
-            if case .dynamo(_, let seen) = mutation {
-                let exceptionsMax = context.settings.tokenExceptionsMax
-                reply = .bulk(
-                    Evaluator.token(
-                        of: &staged.entry, seen: seen, dot, exceptionsMax: exceptionsMax))
-            }
-            if context.feed.isOn {
-                let events = KeyEvent.all(
-                    of: request.operation, partOf: nil, plain,
-                    existed: staged.base.isLive(nowMs: nowMs),
-                    exists: staged.entry.object.isLive(nowMs: nowMs))
-                replies.noteChange(by: request, events: events, context.feed)
-            }
-            guard let index = log(staged, partition, &store, &context) else {
-                let error =
-                    staged.isCorrupt
-                    ? CoordinationError.unreadable
-                    : CoordinationError.recordTooLarge(context.settings)
-                return replies.respond(to: request.origin, error, &context)
-            }
-            hold(
-                reply, to: command, until: index, isWrite: true, partition, &queues, &replies,
-                &context)
-        }
     }
 
     // MARK: Writes that have left the log
@@ -189,8 +92,8 @@ extension PartitionLogs {
 
     /// Logs a write that changes no value: see `FailedWrites`.
     mutating func probe(
-        _ probe: PendingCommand, _ handle: CacheHandle, _ queues: inout KeyQueues,
-        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ probe: PendingCommand, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
         let (request, nowMs) = (probe.request, context.now.wallMs)
         let partition = context.routing.partition(of: request.key)
@@ -198,12 +101,12 @@ extension PartitionLogs {
         var staged = store.privateCopy(of: handle, as: pending?.object)
         stage(.probe, in: &staged, nowMs: nowMs, &context)
         let index = log(staged, partition, &store, &context) ?? 0
-        hold(.ok, to: probe, until: index, isWrite: true, partition, &queues, &replies, &context)
+        hold(.ok, to: probe, until: index, partition, &context)
     }
 }
 
 extension Request {
-    fileprivate var isPartOfSlotTransaction: Bool {
+    var isPartOfSlotTransaction: Bool {
         if case .transaction = origin { true } else { false }
     }
 }

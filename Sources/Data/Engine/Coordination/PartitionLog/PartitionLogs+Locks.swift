@@ -19,21 +19,11 @@ extension PartitionLogs {
     /// keeps the cost of a large transaction linear.
     private static let (scanNsPerLock, moveNsPerLock): (UInt64, UInt64) = (20_000, 400_000)
 
-    mutating func beginLock(
-        _ command: PendingCommand, _ staged: StagedObject, after last: UInt64, expiryMs: UInt64,
-        _ partition: PartitionID, _ branches: Branches, _ queues: inout KeyQueues,
-        _ replies: inout Replies, _ context: inout ShardContext
+    /// - Parameter expiryMs: see `Branch.loggedExpiryMs`.
+    mutating func lock(
+        _ key: ObjectKey, for claim: TransactionClaim, _ staged: StagedObject, expiryMs: UInt64,
+        _ partition: PartitionID, _ context: inout ShardContext
     ) {
-        let key = command.request.key
-        guard let claim = command.request.claim else { fatalError("the command claims nothing") }
-        guard branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context) else {
-            return replies.respond(to: command.request.origin, TransactionStep.lost, &context)
-        }
-        guard
-            replies.admitValue(
-                of: staged.base.payloadSize, isSpilled: staged.isBaseSpilled, command.request,
-                &context)
-        else { return }
         invariant(all[partition.index].state?.locks[key] == nil, "the key is locked already")
         context.counters.branches += 1
         let expiresNs = context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000
@@ -47,7 +37,6 @@ extension PartitionLogs {
             key: key, id: claim.id, branch: branch, expiresNs: expiresNs)
         lockCount += 1
         notices.post(.claimArrived(key), &context)
-        hold(.ok, to: command, until: last, isWrite: false, partition, &queues, &replies, &context)
     }
 
     /// Takes a step of the transaction that has the key's lock.
@@ -86,20 +75,25 @@ extension PartitionLogs {
             let reply = branch.prepare()
             (lock.branch, lock.isPrepared) = (branch, branch.isPrepared)
             all[index].state?.locks[request.key] = lock
-            var entry: UInt64 = 0
             if lock.isPrepared {
-                entry = append(.intent(PeerKey(lock.key), lock.id), to: partition, &context)
-                all[index].state?.intents.append(
-                    .init(
-                        key: lock.key, id: lock.id, index: entry, sinceNs: context.now.monotonicNs))
+                let entry = logIntent(of: lock, partition, &context)
+                hold(reply, to: command, until: entry, partition, &context)
+            } else {
+                holdRead(reply, to: command, until: 0, &queues, &replies, &context)
             }
-            hold(
-                reply, to: command, until: entry, isWrite: lock.isPrepared, partition, &queues,
-                &replies, &context)
             return .done
         case .commit(let record):
             guard lock.branch != nil || record != nil else { break }
-            commit(lock, record: record, command, partition, &queues, &replies, &store, &context)
+            guard let entry = logWrite(of: lock, record: record, partition, &store, &context) else {
+                let error = lock.branch?.refusalByRecordSize(context) ?? TransactionStep.lost
+                replies.respond(to: request.origin, error, &context)
+                return .done
+            }
+            if context.feed.isOn {
+                replies.noteChange(by: request, events: lock.branch?.events ?? [], context.feed)
+            }
+            unlock(lock, writtenBy: entry, partition, &queues, &context)
+            hold(.integer(1), to: command, until: entry, partition, &context)
             return .done
         case .release(let mayCommit):
             if mayCommit, lock.isPrepared {
@@ -107,9 +101,8 @@ extension PartitionLogs {
             } else {
                 unlock(lock, partition, &queues, &context)
             }
-            hold(
-                .integer(lock.branch == nil ? 0 : 1), to: command, until: 0, isWrite: false,
-                partition, &queues, &replies, &context)
+            let reply = Reply.integer(lock.branch == nil ? 0 : 1)
+            holdRead(reply, to: command, until: 0, &queues, &replies, &context)
             return .done
         case .commitTogether: break
         case .begin: fatalError("the first step has no lock")
@@ -118,35 +111,29 @@ extension PartitionLogs {
         return .done
     }
 
-    private mutating func commit(
-        _ lock: LeaderState.Lock, record: [UInt8]?, _ command: PendingCommand,
-        _ partition: PartitionID, _ queues: inout KeyQueues, _ replies: inout Replies,
+    private mutating func logIntent(
+        of lock: LeaderState.Lock, _ partition: PartitionID, _ context: inout ShardContext
+    ) -> UInt64 {
+        let entry = append(.intent(PeerKey(lock.key), lock.id), to: partition, &context)
+        all[partition.index].state?.intents.append(
+            .init(key: lock.key, id: lock.id, index: entry, sinceNs: context.now.monotonicNs))
+        return entry
+    }
+
+    /// Appends the branch's writes, or else the driver's record. Returns what `log` does.
+    private mutating func logWrite(
+        of lock: LeaderState.Lock, record: [UInt8]?, _ partition: PartitionID,
         _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let entry: UInt64
+    ) -> UInt64? {
         if let branch = lock.branch {
-            guard
-                let index = log(
-                    branch.staged, record: branch.record, sinceNs: branch.startedNs, partition,
-                    &store, &context)
-            else {
-                let error = branch.refusalByRecordSize(context) ?? TransactionStep.lost
-                return replies.respond(to: command.request.origin, error, &context)
-            }
-            entry = index
-        } else {
-            entry = append(
-                .write(PeerKey(lock.key), record: record ?? []), to: partition, sinceNs: 0, &context
-            )
-            all[partition.index].state?.pending[lock.key] = (nil, entry)
+            return log(
+                branch.staged, record: branch.record, sinceNs: branch.startedNs, partition, &store,
+                &context)
         }
-        if context.feed.isOn {
-            replies.noteChange(by: command.request, events: lock.branch?.events ?? [], context.feed)
-        }
-        unlock(lock, writtenBy: entry, partition, &queues, &context)
-        hold(
-            .integer(1), to: command, until: entry, isWrite: true, partition, &queues, &replies,
-            &context)
+        let entry = append(
+            .write(PeerKey(lock.key), record: record ?? []), to: partition, sinceNs: 0, &context)
+        all[partition.index].state?.pending[lock.key] = (nil, entry)
+        return entry
     }
 
     /// A prepared key stays locked until it is written, so without the lock a record is in the log
@@ -157,9 +144,8 @@ extension PartitionLogs {
     ) -> Coordination.Step {
         switch command.request.operation.transactionStep?.kind {
         case .commit(record: .some):
-            hold(
-                .integer(0), to: command, until: all[partition.index].replica.last, isWrite: false,
-                partition, &queues, &replies, &context)
+            let last = all[partition.index].replica.last
+            holdRead(.integer(0), to: command, until: last, &queues, &replies, &context)
         case .release: replies.respond(to: command.request.origin, .integer(0), &context)
         case nil, .begin, .run, .prepare, .commit(record: nil), .commitTogether:
             replies.respond(to: command.request.origin, TransactionStep.lost, &context)

@@ -6,68 +6,8 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Peers' messages about partition logs.
+/// Responding to peers' messages about partition logs.
 extension PartitionLogs {
-    @inline(never)
-    mutating func receive(
-        _ message: LogMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
-        _ conditions: NodeConditions, _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues,
-        _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let position = Position(rawValue: message.position)
-        let partition = context.routing.partitioning.partition(of: position)
-        prepare(context.routing.partitioning)
-        // Quorums of topologies that are further apart need not intersect.
-        let isCurrent =
-            header.epoch >= context.routing.logEpoch(of: partition)
-            && context.routing.epoch >= header.fence
-        guard
-            !message.isRequest
-                || isCurrent && !conditions.isSuspended
-                    && context.routing.logReplicas(of: partition).isStoredHere
-        else { return answer(.rejection(promised: .none), partition, link, &context) }
-        let index = partition.index
-        switch message.body {
-        case .canvass:
-            all[index].heard = (node, context.now.monotonicNs)
-            object(to: node, partition, link, conditions, &context)
-            noteCanvass(of: partition, by: node, link: link, &queues, &replies, &context)
-        case .canvassed(let promised):
-            all[index].candidate?.noteCanvassed(node, promised: promised)
-            advanceElection(partition, &queues, &store, &context)
-        case .prepare(let ballot):
-            guard yield(partition, to: ballot, link, &queues, &replies, &context) else { return }
-            all[index].replica.promise(ballot, &context)
-            let promise = makePromise(partition, context)
-            answer(.promise(promise), partition, link, after: context.holdForSync(), &context)
-        case .promise(let promise):
-            notePeerCounter(promise.counter, &context)
-            all[index].candidate?.note(promise, from: node)
-            advanceElection(partition, &queues, &store, &context)
-        case .append(let append):
-            guard yield(partition, to: append.ballot, link, &queues, &replies, &context) else {
-                return
-            }
-            accept(append, partition, link, &storeWaiters, &queues, &replies, &store, &context)
-        case .acknowledgement(let ack):
-            if let advice = LogAdvice(ack) {
-                return take(advice, from: node, partition, &queues, &replies, &context)
-            }
-            let isMatched =
-                ack.digest != nil && !context.routing.isSplit(since: header)
-                && ack.digest == Self.digest(of: partition, for: node, store, context)
-            guard let resends = all[index].leader?.note(ack, from: node, isMatched: isMatched)
-            else { return }
-            if resends { replicate(partition, &context) }
-            reviewLog(partition, &storeWaiters, &queues, &replies, &store, &context)
-        case .rejection(let promised):
-            let own = all[index].leader?.ballot ?? all[index].candidate?.ballot
-            if let own, promised > own {
-                stepDown(from: partition, forNs: Self.defeatNs, &queues, &replies, &context)
-            }
-        }
-    }
-
     mutating func answer(
         _ body: LogMessage.Body, _ partition: PartitionID, _ link: LinkID, after hold: Hold = .none,
         _ context: inout ShardContext
@@ -82,13 +22,13 @@ extension PartitionLogs {
         return context.holdForSync()
     }
 
-    private mutating func notePeerCounter(_ counter: UInt64, _ context: inout ShardContext) {
+    mutating func notePeerCounter(_ counter: UInt64, _ context: inout ShardContext) {
         if injected(.restartsCounters) { return }
         note(counter: counter, &context)
     }
 
     /// Gives way to a ballot, or rejects it if a higher one was promised.
-    private mutating func yield(
+    mutating func yield(
         _ partition: PartitionID, to ballot: LogBallot, _ link: LinkID, _ queues: inout KeyQueues,
         _ replies: inout Replies, _ context: inout ShardContext
     ) -> Bool {
@@ -107,42 +47,13 @@ extension PartitionLogs {
         return true
     }
 
-    private mutating func accept(
-        _ append: LogMessage.Append, _ partition: PartitionID, _ link: LinkID,
-        _ storeWaiters: inout StoreWaiters, _ queues: inout KeyQueues, _ replies: inout Replies,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+    /// Call once the entries are in the log.
+    mutating func acknowledge(
+        _ append: LogMessage.Append, with ack: inout LogMessage.Acknowledgement,
+        _ partition: PartitionID, _ link: LinkID, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
         let index = partition.index
-        context.pacer.notePeerRequest()
-        // The disk is never filled. The leader sends the entries again, or does without this node.
-        if !context.space.allows(.growth), !append.isSpaceLow,
-            append.entries.contains(where: { $0.key != nil })
-        {
-            return
-        }
-        var ack = LogMessage.Acknowledgement()
-        (ack.ballot, ack.round) = (append.ballot, append.round)
-        ack.isDoubtful = context.routing.doubtsLog(of: partition)
-        let isNew = append.ballot != all[index].replica.accepted
-        let last = isNew ? 0 : all[index].replica.last
-        guard append.previous <= max(last, append.base) else {
-            ack.hasGap = true
-            return answer(.acknowledgement(ack), partition, link, &context)
-        }
-        if isNew { all[index].replica.restart(under: append.ballot, &context) }
-        all[index].replica.commit(through: append.commit)
-        applyDue(partition, &storeWaiters, &queues, &replies, &store, &context)
-        if append.base > max(last, 1) {
-            all[partition.index].noteMissedEntries(&store, &context)
-        }
-        all[index].replica.drop(through: append.base, &context)
-        let sinceNs = isNew ? 0 : context.now.monotonicNs
-        let known = Int(all[index].replica.last - append.previous)
-        for entry in append.entries.dropFirst(known) {
-            all[index].replica.append(entry, sinceNs: sinceNs, &context)
-        }
-        all[index].replica.commit(through: append.commit)
-        applyDue(partition, &storeWaiters, &queues, &replies, &store, &context)
         all[index].replica.settledEpoch = max(
             all[index].replica.settledEpoch, append.settledEpoch)
         activate(partition)
@@ -164,7 +75,7 @@ extension PartitionLogs {
     }
 
     /// Of the keys that both nodes store; nil if it is unknown or proves nothing.
-    private static func digest(
+    static func digest(
         of partition: PartitionID, for node: NodeNumber, _ store: borrowing ReplicaStore,
         _ context: borrowing ShardContext
     ) -> UInt64? {

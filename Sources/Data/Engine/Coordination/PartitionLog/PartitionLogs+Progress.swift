@@ -63,22 +63,13 @@ extension PartitionLogs {
         resignIfDue(partition, &queues, &replies, &context)
     }
 
-    /// Holds a reply until the entry `index` is applied. Unless the command has written that entry,
-    /// a quorum must also confirm that no later ballot exists.
+    /// Holds a reply until the entry `index` is applied.
+    ///
+    /// - Parameter round: 0 only if the command has written that entry.
     mutating func hold(
-        _ reply: Reply, to command: PendingCommand, until index: UInt64, isWrite: Bool,
-        _ partition: PartitionID, _ queues: inout KeyQueues, _ replies: inout Replies,
-        _ context: inout ShardContext
+        _ reply: Reply, to command: PendingCommand, until index: UInt64, round: UInt64 = 0,
+        _ partition: PartitionID, _ context: inout ShardContext
     ) {
-        var round: UInt64 = 0
-        if !isWrite {
-            let (counter, nowNs) = (counter, context.now.monotonicNs)
-            all[partition.index].update { leader, replica in
-                round = leader.wantRound()
-                leader.confirm(replica, counter: counter, &context)
-                leader.review(&replica, nowNs: nowNs)
-            }
-        }
         replyCount += 1
         activate(partition)
         all[partition.index].state?.replies.append(
@@ -86,9 +77,26 @@ extension PartitionLogs {
                 origin: command.request.origin, position: command.request.key.position,
                 reply: reply,
                 index: index, round: round, deadlineNs: context.atLeastATick(command.deadlineNs)))
+    }
+
+    /// Holds the reply of a command that has written nothing. A quorum must also confirm that no
+    /// later ballot exists.
+    mutating func holdRead(
+        _ reply: Reply, to command: PendingCommand, until index: UInt64, _ queues: inout KeyQueues,
+        _ replies: inout Replies, _ context: inout ShardContext
+    ) {
+        let partition = context.routing.partition(of: command.request.key)
+        let (counter, nowNs) = (counter, context.now.monotonicNs)
+        var round: UInt64 = 0
+        all[partition.index].update { leader, replica in
+            round = leader.wantRound()
+            leader.confirm(replica, counter: counter, &context)
+            leader.review(&replica, nowNs: nowNs)
+        }
+        hold(reply, to: command, until: index, round: round, partition, &context)
         var isConfirmed = all[partition.index].leader?.confirmedRound == round
         if injected(.readsWithoutConfirming) { isConfirmed = true }
-        if !isWrite, isConfirmed { releaseReplies(partition, &queues, &replies, &context) }
+        if isConfirmed { releaseReplies(partition, &queues, &replies, &context) }
     }
 
     private mutating func releaseReplies(

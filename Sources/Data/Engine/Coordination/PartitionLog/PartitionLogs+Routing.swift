@@ -91,11 +91,10 @@ extension PartitionLogs {
             .flatMap { context.fitnessToLead($0) < fitness ? $0 : nil }
     }
 
-    /// Nil if this node leads, or is running for leader.
+    /// Nil if this node is to lead.
     mutating func findLeader(
         for command: PendingCommand, _ partition: PartitionID, _ conditions: NodeConditions,
-        _ queues: inout KeyQueues, _ replies: inout Replies, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ replies: inout Replies, _ context: inout ShardContext
     ) -> Coordination.Step? {
         let (request, nowNs) = (command.request, context.now.monotonicNs)
         guard !conditions.areWritesHeld else {
@@ -125,8 +124,7 @@ extension PartitionLogs {
                 return .done
             }
         }
-        if all[partition.index].look({ $0.hasRole }) { return nil }
-        return campaign(for: partition, &queues, &store, &context) ? nil : .wait(.retry)
+        return nil
     }
 
     // MARK: Advice
