@@ -93,7 +93,7 @@ extension Coordination {
             switch item {
             case .timer(let id, _): expire(id, &store, &context)
             case .slow(let id) where FlightKind(of: id) == .forward:
-                forwarding.hedgeForward(id, conditions, &logs, &queues, &context)
+                forwarding.hedgeForward(id, &logs, &queues, &context)
             case .slow(let id): wakeRead(id, isSlow: true, &store, &context)
             case .due(let id) where FlightKind(of: id) == .write: wakeWrite(id, &store, &context)
             case .due(let id): wakeRead(id, isSlow: false, &store, &context)

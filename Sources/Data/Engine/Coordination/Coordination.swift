@@ -207,9 +207,8 @@ struct Coordination: Sendable {
         case .wrote(let id, let isDurable):
             noteWritten(id, by: node, isDurable: isDurable, &store, &context)
         case .wroteBeside(let id, let isDurable, let wasKnown, let record):
-            noteReport(
-                record, wasKnown: wasKnown, of: id, by: node, isDurable: isDurable, &store, &context
-            )
+            let report = WriteRound.Report(decoding: record, wasKnown: wasKnown)
+            noteReport(report, of: id, by: node, isDurable: isDurable, &store, &context)
         case .forwarded(let id, let reply):
             guard
                 let lane = forwarding.finishForward(
@@ -254,8 +253,8 @@ struct Coordination: Sendable {
         case .write: noteFailure(ofWrite: id, at: node, refusal, &store, &context)
         case .forward:
             guard
-                let lane = forwarding.failForward(
-                    id, at: node, refusal, &logs, &queues, &replies, &context)
+                let entry = forwarding.failForward(id, at: node, refusal, &logs, &queues, &context),
+                let lane = forwarding.recall(entry, &queues, &replies, &context)
             else { return }
             advance(lane, Turn(), &store, &context)
         case .intent: participant.noteIntent(id, isStored: false, by: node, &replies, &context)

@@ -44,7 +44,8 @@ extension Coordination {
         }
         switch consume evaluation {
         case .write(let reply, let mutation):
-            write(mutation, reply, for: command, handle, replicas, &store, &context)
+            let evaluated = EvaluatedWrite(mutation: mutation, reply: reply)
+            write(evaluated, for: command, handle, replicas, &store, &context)
         case .reply(var reply, let isFound):
             let origin = command.request.origin
             if context.space.isLow, reply == CoordinationError.diskFull, case .peer = origin,
@@ -76,8 +77,8 @@ extension Coordination {
                 return respond(to: origin, reply, after: hold, &context)
             }
             confirmInRegions(
-                store.copy(of: handle), then: reply, to: command.request,
-                deadlineNs: command.deadlineNs, replicas, after: hold, &context)
+                UnchangedCopy(object: store.copy(of: handle), hold: hold), then: reply,
+                to: command.request, deadlineNs: command.deadlineNs, replicas, &context)
         }
     }
 

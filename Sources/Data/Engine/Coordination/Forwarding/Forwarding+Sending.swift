@@ -67,17 +67,32 @@ extension Forwarding {
         send(id, to: node, &queues, &context)
     }
 
-    /// The fittest and fastest primary, or else fallback, that has not refused the command.
     private mutating func coordinator(
-        for id: EntryID, _ preferred: NodeNumber?, except slow: NodeNumber? = nil,
-        _ conditions: NodeConditions, _ logs: inout PartitionLogs, _ queues: inout KeyQueues,
-        _ context: inout ShardContext
+        for id: EntryID, _ preferred: NodeNumber?, _ conditions: NodeConditions,
+        _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ context: inout ShardContext
     ) -> NodeNumber? {
         if let host = branchHost(for: queues[id].command.request, &context) { return host }
         if let partition = loggedPartition(of: id, &logs, &queues, &context) {
-            // A second node would run for leader.
-            return slow == nil ? logs.presumedLeader(of: partition, conditions, &context) : nil
+            return logs.presumedLeader(of: partition, conditions, &context)
         }
+        return bestReplica(for: id, preferred, except: nil, &queues, &context)
+    }
+
+    private mutating func secondCoordinator(
+        for id: EntryID, besides slow: NodeNumber, _ logs: inout PartitionLogs,
+        _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) -> NodeNumber? {
+        if let host = branchHost(for: queues[id].command.request, &context) { return host }
+        // A second node would run for leader.
+        guard loggedPartition(of: id, &logs, &queues, &context) == nil else { return nil }
+        return bestReplica(for: id, nil, except: slow, &queues, &context)
+    }
+
+    /// The fittest and fastest primary, or else fallback, that has not refused the command.
+    private mutating func bestReplica(
+        for id: EntryID, _ preferred: NodeNumber?, except slow: NodeNumber?,
+        _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) -> NodeNumber? {
         let key = queues[id].command.request.key
         let replicas = context.routing.replicas(of: key)
         var order = latencies.order(of: replicas, from: 0, doesFade: true, &context)
@@ -207,12 +222,13 @@ extension Forwarding {
         return leaveBatch(id, mayHaveRun: true, &queues, &replies, &context)
     }
 
+    /// Returns the command if that was its last attempt in flight. Call `recall` next.
+    ///
     /// - Parameter refusal: nil if the connection broke, so that the command may have run.
     mutating func failForward(
         _ responseID: UInt64, at node: NodeNumber, _ refusal: PeerMessage.Refusal?,
-        _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ replies: inout Replies,
-        _ context: inout ShardContext
-    ) -> LaneID? {
+        _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) -> EntryID? {
         let (number, nowNs) = (responseID & ~ForwardRequest.noTouch, context.now.monotonicNs)
         if refusal == nil, requests.look(number, { $0?.inquest?.coordinator == node }) {
             _ = requests.update(number) { $0.inquest?.isLost = true }
@@ -259,11 +275,20 @@ extension Forwarding {
         if refusal != nil, let recalled = requests.remove(number) {
             queues.setForward(requests.insert(recalled), of: id)
         }
+        return id
+    }
+
+    /// Keeps a failed command for the next batch, unless it may have run or has been overtaken.
+    mutating func recall(
+        _ id: EntryID, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ context: inout ShardContext
+    ) -> LaneID? {
+        let lane = queues[id].lane
         queues[batchOf: lane].openPass = nil
-        if forward.isLost {
+        if requests.look(queues[id].forward, { $0?.isLost == true }) {
             return expireForward(id, &queues, &replies, &context)
-        } else if command.sequence < queues[lane].batch.passedSequence {
-            rejectAsOvertaken(command.request.origin, &replies, &context)
+        } else if queues[id].command.sequence < queues[lane].batch.passedSequence {
+            rejectAsOvertaken(queues[id].command.request.origin, &replies, &context)
             return leaveBatch(id, mayHaveRun: false, &queues, &replies, &context)
         } else {
             queues[batchOf: lane].inFlightCount -= 1
@@ -347,8 +372,8 @@ extension Forwarding {
 
     /// Asks a second coordinator for a slow read, if its whole batch only reads.
     mutating func hedgeForward(
-        _ number: UInt64, _ conditions: NodeConditions, _ logs: inout PartitionLogs,
-        _ queues: inout KeyQueues, _ context: inout ShardContext
+        _ number: UInt64, _ logs: inout PartitionLogs, _ queues: inout KeyQueues,
+        _ context: inout ShardContext
     ) {
         guard let forward = requests[number] else { fatalError("the command has ended") }
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
@@ -363,7 +388,7 @@ extension Forwarding {
             next = queues.next(after: member)
         }
         guard batch.allSatisfy({ queues[$0].command.request.operation.kind == .read }),
-            let node = coordinator(for: id, nil, except: slow, conditions, &logs, &queues, &context)
+            let node = secondCoordinator(for: id, besides: slow, &logs, &queues, &context)
         else { return }
         let nowNs = context.now.monotonicNs
         guard hedgeBudget.spend() else {

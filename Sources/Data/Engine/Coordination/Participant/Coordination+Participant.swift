@@ -34,11 +34,13 @@ extension Coordination {
             } else if !replicas.isHeldHere || reachable < r {
                 respond(to: request.origin, TransactionStep.unavailable, &context)
             } else if !lockService.rejectIfBusy(request, &logs, &replies, &context),
-                replies.admitValue(of: size, isSpilled: isSpilled, request, &context),
-                !participant.beginAlone(
-                    command, handle, replicas, &lockService, &queues, &replies, &store, &context)
+                replies.admitValue(of: size, isSpilled: isSpilled, request, &context)
             {
-                return .read(handle, replicas)
+                guard
+                    let grant = participant.lockAlone(
+                        for: command, replicas, &lockService, &queues, &context)
+                else { return .read(handle, replicas) }
+                participant.beginBranch(for: command, handle, grant, &replies, &store, &context)
             }
         case .commit(let record):
             if let id = request.operation.transactionStep?.id,
@@ -57,13 +59,7 @@ extension Coordination {
             if locksMajority(request, replicas, context) {
                 command.request.consistency = request.consistency.withMajorities(of: replicas)
             }
-            guard
-                let commit = participant.commit(
-                    command.request, record, handle, replicas, &lockService, &replies, &store,
-                    &context)
-            else { break }
-            send(commit.write, for: command, handle, replicas, &store, &context)
-            if commit.hasBranch { endBranch(of: request.key, mayCommit: false, &store, &context) }
+            commitStep(command, record, handle, replicas, &store, &context)
         case .release: respond(to: request.origin, StepResult.Release.noBranch.reply, &context)
         case .run, .prepare, .commitTogether:
             respond(to: request.origin, TransactionStep.lost, &context)
@@ -111,15 +107,31 @@ extension Coordination {
             request.classify(&context)
             let branch = participant.branches[at: index]
             confirmInRegions(
-                branch.staged.base, then: .null, to: request,
+                UnchangedCopy(object: branch.staged.base, hold: .none), then: .null, to: request,
                 deadlineNs: context.deadlineNs(timeoutMs: request.consistency.timeoutMs),
-                branch.locks.replicas, after: .none, &context)
-        case .run, .prepare:
-            participant.take(
-                step, request, at: index, commandCount: commandCount, &lockService, &replies,
-                &store, &context)
+                branch.locks.replicas, &context)
+        case _
+        where participant.branches[at: index].isPrepared || !store.isUndisturbed(request.key):
+            respond(to: request.origin, TransactionStep.lost, &context)
+        case .run:
+            let reply = participant.run(step, request, at: index, &store, &context)
+            respond(to: request.origin, reply, &context)
+        case .prepare: prepare(branchAt: index, for: request, &context)
         }
         return true
+    }
+
+    private mutating func prepare(
+        branchAt index: Int, for request: Request, _ context: inout ShardContext
+    ) {
+        let reply =
+            participant.branches[at: index].refusal(toPrepare: request, &context)
+            ?? participant.branches[at: index].prepare()
+        guard participant.branches[at: index].id.usesIntents, !reply.isError else {
+            return respond(to: request.origin, reply, &context)
+        }
+        guard !lockService.intents.isFull else { return rejectAsFull(request, &context) }
+        participant.storeIntent(of: index, reply, for: request, &lockService, &replies, &context)
     }
 
     /// See `TransactionStep.Kind.commitTogether`.
@@ -142,8 +154,9 @@ extension Coordination {
         var hold = Hold(batch: 0, isDurable: context.settings.acknowledgesDurable)
         for (key, handle) in zip(keys, handles) {
             let branch = participant.branches.remove(key)
-            Participant.commitAlone(
-                branch, to: handle, for: request, &reply, &hold, &store, &context)
+            if !Participant.commitAlone(branch, to: handle, for: request, &hold, &store, &context) {
+                reply = CoordinationError.notMerged
+            }
             store.unpin(handle)
             end(branch, mayCommit: false, &store, &context)
         }
@@ -181,7 +194,7 @@ extension Coordination {
     }
 
     /// - Parameter mayCommit: whether its record may be stored although this node has not done so.
-    private mutating func endBranch(
+    mutating func endBranch(
         of key: ObjectKey, mayCommit: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {

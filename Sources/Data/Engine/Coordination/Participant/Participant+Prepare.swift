@@ -39,16 +39,10 @@ extension Participant {
     ///
     /// - Parameter reply: what `Branch.prepare` has returned.
     mutating func storeIntent(
-        of index: Int, _ reply: Reply, for request: Request, commandCount: Int,
-        _ lockService: inout LockService, _ replies: inout Replies, _ context: inout ShardContext
+        of index: Int, _ reply: Reply, for request: Request, _ lockService: inout LockService,
+        _ replies: inout Replies, _ context: inout ShardContext
     ) {
         let (id, record) = (branches[at: index].id, branches[at: index].record ?? [])
-        guard id.usesIntents, !reply.isError else {
-            return replies.respond(to: request.origin, reply, &context)
-        }
-        guard !lockService.intents.isFull else {
-            return replies.rejectAsFull(request, commandCount: commandCount, &context)
-        }
         guard lockService.keyLocks.isHeld(by: id, through: nil, on: request.key) else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }

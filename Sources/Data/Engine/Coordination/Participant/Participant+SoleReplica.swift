@@ -7,7 +7,7 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
-private struct SoleGrant: LockGrant {
+struct SoleGrant: LockGrant {
     let heldLocks: HeldLocks
     let isComplete = true
 }
@@ -15,16 +15,15 @@ private struct SoleGrant: LockGrant {
 /// Transactions on keys of which this shard is the only replica. A lock needs no round, and one
 /// RocksDB batch is an atomic commit.
 extension Participant {
-    /// Opens the branch of a `begin` at once. Returns false if it needs a round after all.
-    mutating func beginAlone(
-        _ command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
-        _ lockService: inout LockService, _ queues: inout KeyQueues, _ replies: inout Replies,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Bool {
+    /// Grants the lock of a `begin` at once. Returns nil if it needs a round after all.
+    mutating func lockAlone(
+        for command: PendingCommand, _ replicas: ReplicaSet, _ lockService: inout LockService,
+        _ queues: inout KeyQueues, _ context: inout ShardContext
+    ) -> SoleGrant? {
         let key = command.request.key
         guard replicas.isSole, !lockService.keyLocks.contains(key),
             command.request.mayBeForwarded, !branches.contains(key)
-        else { return false }
+        else { return nil }
         // No read round has an ID of this kind.
         let round = command.sequence << 36 | FlightKind.intent.rawValue << 32
         let mode = LockMode(
@@ -35,8 +34,7 @@ extension Participant {
                 expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: 0, context.now)), on: key)
         if queues.queue(of: key) != nil { lockService.notices.post(.claimArrived(key), &context) }
         let locks = HeldLocks(round: round, replicas: replicas, places: PlaceSet(first: 1))
-        beginBranch(for: command, handle, SoleGrant(heldLocks: locks), &replies, &store, &context)
-        return true
+        return SoleGrant(heldLocks: locks)
     }
 
     /// The key's entry, if its branch can be stored there at once and nowhere else.
@@ -52,14 +50,14 @@ extension Participant {
         return handle
     }
 
-    /// Stores one branch of a `commitTogether` step, and updates the step's reply and hold.
+    /// Stores one branch of a `commitTogether` step, and updates the step's hold. Returns false if
+    /// the store has refused it.
     static func commitAlone(
-        _ branch: Branch, to handle: CacheHandle, for request: Request, _ reply: inout Reply,
-        _ hold: inout Hold, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        guard branch.hasWrites else { return }
+        _ branch: Branch, to handle: CacheHandle, for request: Request, _ hold: inout Hold,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Bool {
+        guard branch.hasWrites else { return true }
         let size = store.commit(branch.staged, record: nil, to: handle, &context).count
-        if size == 0 { reply = CoordinationError.notMerged }
         context.counters.writes += 1
         context.work.noteStored(bytes: size)
         hold = Hold(
@@ -69,5 +67,6 @@ extension Participant {
             if case .client(let number) = request.origin { change.client = number }
             context.emit(change, after: hold)
         }
+        return size > 0
     }
 }

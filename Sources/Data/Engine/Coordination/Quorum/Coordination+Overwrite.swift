@@ -26,15 +26,16 @@ extension Coordination {
     private static let reportWaitNs: UInt64 = 50_000_000
 
     /// A replica has stored the overwrite beside other things.
+    ///
+    /// - Parameter report: nil if its record is corrupt.
     mutating func noteReport(
-        _ record: [UInt8], wasKnown: Bool, of id: UInt64, by node: NodeNumber, isDurable: Bool,
+        _ report: WriteRound.Report?, of id: UInt64, by node: NodeNumber, isDurable: Bool,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        guard let object = try? Object(decoding: record) else {
+        guard let report else {
             context.counters.corruptRecords += 1
             return failWrite(id, at: node, &store, &context)
         }
-        let report = WriteRound.Report(object: object, record: record, wasKnown: wasKnown)
         _ = writes.rounds.update(id) { if $0.awaits(node) { $0.reports.append(report) } }
         noteWritten(id, by: node, isDurable: isDurable, hasReported: true, &store, &context)
     }

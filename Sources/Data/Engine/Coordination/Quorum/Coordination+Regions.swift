@@ -9,6 +9,13 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
+/// This node's copy of a key that a write command has left as it was.
+struct UnchangedCopy {
+    let object: Object
+    /// Until the copy counts towards a quorum.
+    let hold: Hold
+}
+
 /// Sending writes to the replicas of other regions, and waiting for a `RegionQuorum`.
 ///
 /// The coordinator keeps the hints of remote replicas itself. A fallback node's would count towards
@@ -73,13 +80,12 @@ extension Coordination {
     ///
     /// That may be a write which only this region has, such as the client's own first attempt. So
     /// the object is sent as it is, under no new dot. A replica that misses it needs no hint.
-    ///
-    /// - Parameter hold: until this node's own copy counts.
     @inline(never)
     mutating func confirmInRegions(
-        _ object: Object, then reply: Reply, to request: Request, deadlineNs: UInt64,
-        _ replicas: ReplicaSet, after hold: Hold, _ context: inout ShardContext
+        _ copy: UnchangedCopy, then reply: Reply, to request: Request, deadlineNs: UInt64,
+        _ replicas: ReplicaSet, _ context: inout ShardContext
     ) {
+        let (object, hold) = (copy.object, copy.hold)
         var remote = replicas.remote
         if injected(.skipsRegionsIfUnchanged) { remote = nil }
         let own = context.routing.node

@@ -8,6 +8,12 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
+/// A write that its coordinator has evaluated, and has yet to store.
+struct EvaluatedWrite {
+    let mutation: ObjectMutation
+    let reply: Reply
+}
+
 /// A write that its coordinator has stored, and has yet to replicate.
 struct StoredWrite {
     let record: [UInt8]
@@ -26,10 +32,10 @@ struct StoredWrite {
 /// than the coordinator in `Coordination+Overwrite.swift`.
 extension Coordination {
     mutating func write(
-        _ mutation: ObjectMutation, _ reply: Reply, for command: PendingCommand,
-        _ handle: CacheHandle, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ evaluated: EvaluatedWrite, for command: PendingCommand, _ handle: CacheHandle,
+        _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        let mutation = evaluated.mutation
         guard command.request.receipt == nil else {
             return refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
         }
@@ -57,7 +63,7 @@ extension Coordination {
                 ? CoordinationError.unreadable : CoordinationError.recordTooLarge(context.settings)
             return respond(to: command.request.origin, error, &context)
         }
-        var reply = reply
+        var reply = evaluated.reply
         if case .dynamo(_, let seen) = mutation {
             let exceptionsMax = context.settings.tokenExceptionsMax
             reply = .bulk(

@@ -69,23 +69,26 @@ struct ReplicaService: Sendable {
         if isDurable { context.syncSoon() }
         var waits = isDurable
         if injected(.answersBeforeSync) { waits = false }
-        let answer = answer(
-            to: id, overwrite, wasKnown: wasKnown ?? false, isDurable: isDurable, handle: handle,
-            wholeSizeMax: context.settings.pageLimits.wholeSizeMax, &store)
+        var answer = PeerMessage.wrote(id: id, isDurable: isDurable)
+        if let overwrite, let wasKnown,
+            let record = report(
+                on: overwrite, wasKnown: wasKnown, handle: handle,
+                wholeSizeMax: context.settings.pageLimits.wholeSizeMax, &store)
+        {
+            answer = .wroteBeside(id: id, isDurable: isDurable, wasKnown: wasKnown, record: record)
+        }
         let hold = Hold(batch: store.batch(of: handle), isDurable: waits)
         context.effects.append(.answer(link, answer, after: hold))
         return true
     }
 
-    /// The response to a merged write. It includes the object if `overwrite` has not superseded all
-    /// earlier values.
+    /// The object's record; nil if the merged `overwrite` has superseded all earlier values.
     ///
     /// - Parameter wholeSizeMax: a paged collection with more bytes of cells is sent without them.
-    private static func answer(
-        to id: UInt64, _ overwrite: Overwrite?, wasKnown: Bool, isDurable: Bool,
-        handle: CacheHandle, wholeSizeMax: Int, _ store: inout ReplicaStore
-    ) -> PeerMessage {
-        guard let overwrite else { return .wrote(id: id, isDurable: isDurable) }
+    private static func report(
+        on overwrite: Overwrite, wasKnown: Bool, handle: CacheHandle, wholeSizeMax: Int,
+        _ store: inout ReplicaStore
+    ) -> [UInt8]? {
         var object = store.copy(of: handle)
         if object.isPaged, object.cellsSize > wholeSizeMax {
             object = overwrite.withoutCells(object, wasKnown: wasKnown) ?? object
@@ -95,10 +98,9 @@ struct ReplicaService: Sendable {
         if rest.others.isEmpty,
             store.siblings.areAll(rest.registers, after: overwrite.dot, at: position)
         {
-            return .wrote(id: id, isDurable: isDurable)
+            return nil
         }
-        let record = object.encodedForPeer()
-        return .wroteBeside(id: id, isDurable: isDurable, wasKnown: wasKnown, record: record)
+        return object.encodedForPeer()
     }
 
     /// Responds with `same` if the digest matches, and with the object otherwise.

@@ -15,6 +15,11 @@ struct WriteRound: InFlight {
         let object: Object
         let record: [UInt8]
         let wasKnown: Bool
+
+        init?(decoding record: [UInt8], wasKnown: Bool) {
+            guard let object = try? Object(decoding: record) else { return nil }
+            (self.object, self.record, self.wasKnown) = (object, record, wasKnown)
+        }
     }
 
     /// A command that succeeds or fails with another's write.
