@@ -35,9 +35,14 @@ extension DataPlane {
         case .log(let message):
             coordination.receiveLogMessage(
                 message, from: node, link: link, header, &store, &context)
-        case .handoff, .tree, .hintsWanted:
-            maintenance.serve(
-                message, from: node, link: link, header, coordination, &store, &context)
+        case .handoff(let id, let entries):
+            let requester = PeerRequester(node: node, link: link, id: id, header: header)
+            maintenance.serve(handoff: entries, requester, &store, &context)
+        case .tree(let id, let request):
+            let requester = PeerRequester(node: node, link: link, id: id, header: header)
+            maintenance.serve(request, requester, coordination, &store, &context)
+        case .hintsWanted(let id, let key):
+            maintenance.listHints(of: key, id: id, link: link, &store, &context)
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .found, .forwarded, .refused:
             guard Maintenance.awaits(message) else {

@@ -38,25 +38,30 @@ extension Maintenance {
     }
 
     mutating func serve(
-        _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader,
-        _ inFlight: some InFlightRequests, _ store: inout ReplicaStore,
+        handoff entries: [HandoffEntry], _ requester: PeerRequester, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if case .handoff(let id, let entries) = message {
-            // They are all of one partition.
-            guard let first = entries.first, context.accepts(header, about: ObjectKey(first.key)),
-                !context.routing.isSplit(since: header)
-            else { return context.refuse(id, .epoch, link) }
-            let handoff = IncomingHandoff(link: link, node: node, id: id, entries: entries)
-            return handoffReceiver.serve(handoff, &store, &context)
-        }
-        if case .hintsWanted(let id, let key) = message {
-            return explain.listHints(of: ObjectKey(key), id: id, link: link, &store, &context)
-        }
-        guard case .tree(let id, let wire) = message else {
-            fatalError("Maintenance was given a request that it does not serve")
-        }
-        let requester = PeerRequester(node: node, link: link, id: id, header: header)
+        // They are all of one partition.
+        guard let first = entries.first,
+            context.accepts(requester.header, about: ObjectKey(first.key)),
+            !context.routing.isSplit(since: requester.header)
+        else { return requester.refuse(.epoch, &context) }
+        let handoff = IncomingHandoff(
+            link: requester.link, node: requester.node, id: requester.id, entries: entries)
+        handoffReceiver.serve(handoff, &store, &context)
+    }
+
+    mutating func listHints(
+        of key: PeerKey, id: UInt64, link: LinkID, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        explain.listHints(of: ObjectKey(key), id: id, link: link, &store, &context)
+    }
+
+    mutating func serve(
+        _ wire: TreeRequest, _ requester: PeerRequester, _ inFlight: some InFlightRequests,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
         let request = MaintenanceRequest(wire, isFromPurge: requester.isPurge)
         let position = Position(rawValue: wire.position)
         let partition = context.routing.partitioning.partition(of: position)
@@ -67,9 +72,10 @@ extension Maintenance {
         case .antiEntropy(.roots(let roots)):
             antiEntropy.serve(roots: roots, requester, store.trees, &context)
         case .antiEntropy(.sums(let scale, let span, let nodes)):
+            let grid = SegmentGrid(
+                partition: partition, partitioning: context.routing.partitioning, scale: Int(scale))
             antiEntropy.serve(
-                sums: nodes, scale: Int(scale), span: Int(span), of: partition, requester,
-                store.trees, &context)
+                sums: nodes, span: Int(span), in: grid, requester, store.trees, &context)
         case .antiEntropy(.keys(let keys)):
             guard antiEntropy.admit(requester, to: partition, context) else {
                 return requester.refuse(.overloaded, &context)

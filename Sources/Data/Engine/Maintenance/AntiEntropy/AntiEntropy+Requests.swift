@@ -30,10 +30,11 @@ extension AntiEntropy {
     }
 
     mutating func serve(
-        sums nodes: [TreeNode], scale: Int, span: Int, of partition: PartitionID,
-        _ requester: PeerRequester, _ trees: Forest, _ context: inout ShardContext
+        sums nodes: [TreeNode], span: Int, in grid: SegmentGrid, _ requester: PeerRequester,
+        _ trees: Forest, _ context: inout ShardContext
     ) {
-        let (partitioning, nowNs) = (context.routing.partitioning, context.now.monotonicNs)
+        let (partition, partitioning, scale) = (grid.partition, grid.partitioning, grid.scale)
+        let nowNs = context.now.monotonicNs
         // Below the root there are differences to send, so replicas take turns.
         let isRoot = scale == 0 && span == Segments.count(of: partitioning)
         guard isRoot || admit(requester, to: partition, context) else {
