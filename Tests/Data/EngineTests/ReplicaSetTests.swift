@@ -44,10 +44,11 @@ import Testing
                 partition: Self.partition, newcomer: newcomer.map(Self.node),
                 leaver: leaver.map(Self.node), stage: stage, since: 5)
         }
+        let table = Self.table.replacing([(Self.partition, row.map(Self.node))])
         return ReplicaSet(
-            of: Self.partition,
-            in: Self.table.replacing([(Self.partition, row.map(Self.node))]), transfer,
-            by: PlacementView(epoch: 7, fence: 5), for: Self.node(node))
+            of: Self.partition, in: table.partitioning,
+            ReplicaSet.Layout(of: Self.partition, in: table, transfer),
+            by: PlacementView(epoch: 7, fence: 5), for: Self.node(node), isUnverified: false)
     }
 
     private func role(of node: Int, in make: (Int) -> ReplicaSet) -> Role {

@@ -13,6 +13,14 @@ internal import MartletReplication
 /// companion follows, which is written to but not read. Places from `holders` on are the fallbacks,
 /// in order. For a local key they are all in one region.
 final class ReplicaSet: Sendable {
+    /// The nodes of a set, by their roles.
+    struct Layout {
+        let primaries: [NodeNumber]
+        let fallbacks: [NodeNumber]
+        let transfer: Transfer?
+        let remote: RemoteReplicas?
+    }
+
     /// One write never needs more fallbacks than it can have primaries.
     static let fallbacksMax = PlaceSet.placesMax / 2
 
@@ -43,32 +51,12 @@ final class ReplicaSet: Sendable {
     /// Reads ask no fallback from this place on.
     private let readableEnd: Int
 
-    /// - Parameters:
-    ///   - placedCount: how many nodes the table names, at most. Looking for more fallbacks than
-    ///     there are would walk the whole ring, for each partition in each epoch.
-    ///   - count: of the partition's replicas, so many keep the keys; the others are their first
-    ///     fallbacks.
-    convenience init(
-        of partition: PartitionID, in table: PlacementTable, over placedCount: Int = .max,
-        _ transfer: Transfer? = nil, primaries count: Int = .max, by view: PlacementView,
-        for node: NodeNumber, isUnverified: Bool = false
-    ) {
-        let row = Array(table.replicas(of: partition).prefix(count))
-        let later = table.replicas(of: partition).dropFirst(count)
-        let wanted = min(Self.fallbacksMax, placedCount - row.count - later.count)
-        let fallbacks = (later + table.fallbacks(of: partition, count: wanted))
-            .prefix(Self.fallbacksMax)
-        self.init(
-            of: partition, in: table.partitioning, primaries: row, fallbacks: Array(fallbacks),
-            transfer, remote: nil, by: view, for: node, isUnverified: isUnverified)
-    }
-
     init(
-        of partition: PartitionID, in partitioning: Partitioning, primaries row: [NodeNumber],
-        fallbacks: [NodeNumber], _ transfer: Transfer?, remote: RemoteReplicas?,
+        of partition: PartitionID, in partitioning: Partitioning, _ layout: Layout,
         by view: PlacementView, for node: NodeNumber, isUnverified: Bool
     ) {
-        (self.partition, self.view, self.remote) = (partition, view, remote)
+        let (row, fallbacks, transfer) = (layout.primaries, layout.fallbacks, layout.transfer)
+        (self.partition, self.view, remote) = (partition, view, layout.remote)
         positions = partitioning.positions(of: partition)
         self.isUnverified = isUnverified
         let companion = transfer?.companion
@@ -141,5 +129,23 @@ final class ReplicaSet: Sendable {
 
     /// The position by which requests about the whole partition are routed.
     var firstPosition: UInt64 { positions.lowerBound.rawValue }
+}
 
+extension ReplicaSet.Layout {
+    /// - Parameters:
+    ///   - placedCount: how many nodes the table names, at most. Looking for more fallbacks than
+    ///     there are would walk the whole ring, for each partition in each epoch.
+    ///   - count: of the partition's replicas, so many keep the keys; the others are their first
+    ///     fallbacks.
+    init(
+        of partition: PartitionID, in table: PlacementTable, over placedCount: Int = .max,
+        _ transfer: Transfer?, primaries count: Int = .max
+    ) {
+        let row = Array(table.replicas(of: partition).prefix(count))
+        let later = table.replicas(of: partition).dropFirst(count)
+        let wanted = min(ReplicaSet.fallbacksMax, placedCount - row.count - later.count)
+        let fallbacks = (later + table.fallbacks(of: partition, count: wanted))
+            .prefix(ReplicaSet.fallbacksMax)
+        self.init(primaries: row, fallbacks: Array(fallbacks), transfer: transfer, remote: nil)
+    }
 }

@@ -297,9 +297,11 @@ struct Routing: Sendable {
     }
 
     private func makeSet(_ partition: PartitionID, _ replicas: Holding.Replicas) -> ReplicaSet {
-        ReplicaSet(
+        let layout = ReplicaSet.Layout(
             of: partition, in: table, over: placedCount, replicas.transfer,
-            primaries: replicas.primaries.count, by: view(of: partition), for: node,
+            primaries: replicas.primaries.count)
+        return ReplicaSet(
+            of: partition, in: partitioning, layout, by: view(of: partition), for: node,
             isUnverified: unverified.withholds(partition))
     }
 
@@ -319,10 +321,12 @@ struct Routing: Sendable {
         var transfer = all.transfer?.verifier.map(isInside) == true ? all.transfer : nil
         // A region that gives up its last replica has no second set to form a quorum in.
         if transfer?.companion == nil, row == [transfer?.counterpart] { transfer = nil }
+        let layout = ReplicaSet.Layout(
+            primaries: row, fallbacks: fallbacks, transfer: transfer,
+            remote: RemoteReplicas(row: all.primaries, all.transfer, reach, regions))
         return ReplicaSet(
-            of: partition, in: partitioning, primaries: row, fallbacks: fallbacks, transfer,
-            remote: RemoteReplicas(row: all.primaries, all.transfer, reach, regions),
-            by: view(of: partition), for: node, isUnverified: unverified.withholds(partition))
+            of: partition, in: partitioning, layout, by: view(of: partition), for: node,
+            isUnverified: unverified.withholds(partition))
     }
 
     private func view(of partition: PartitionID) -> PlacementView {
