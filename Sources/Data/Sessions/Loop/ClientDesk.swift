@@ -175,10 +175,10 @@ public final class ClientDesk {
 
     func noteSlow(_ words: [[UInt8]], _ durationNs: UInt64, of client: ClientInfo, user: UInt64) {
         slowlogBudget -= 1
-        shared.slowlog.add(
+        let command = Slowlog.SlowCommand(
             at: Int64(loop.now.wallMs / 1000), durationUs: Int64(durationNs / 1000),
-            arguments: words, client: client.address, clientName: client.name, userID: user,
-            countMax: configuration.slowlogEntriesMax)
+            arguments: words, client: client.address, clientName: client.name, userID: user)
+        shared.slowlog.add(command, countMax: configuration.slowlogEntriesMax)
     }
 
     public func secondPassed() {

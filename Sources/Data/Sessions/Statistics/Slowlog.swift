@@ -5,7 +5,8 @@ internal import MartletRESP
 /// The commands that took longest, newest first, bounded: SLOWLOG. Any thread.
 final class Slowlog: Sendable {
     struct SlowCommand: Sendable {
-        let id: Int64
+        /// Set by `add`.
+        var id: Int64 = 0
         /// Seconds since 1970.
         let at: Int64
         let durationUs: Int64
@@ -29,14 +30,10 @@ final class Slowlog: Sendable {
 
     init(_ locks: any LockProvider) { state = locks.protect(State()) }
 
-    func add(
-        at: Int64, durationUs: Int64, arguments: [[UInt8]], client: String, clientName: String,
-        userID: UInt64, countMax: Int
-    ) {
+    func add(_ command: SlowCommand, countMax: Int) {
         state.withLock { state in
-            let entry = SlowCommand(
-                id: state.nextID, at: at, durationUs: durationUs, arguments: arguments,
-                client: client, clientName: clientName, userID: userID)
+            var entry = command
+            entry.id = state.nextID
             state.nextID += 1
             state.entries.append(entry)
             if state.entries.count > countMax {
