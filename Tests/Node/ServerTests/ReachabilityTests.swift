@@ -41,9 +41,9 @@ import Testing
         let topology = try topology(members: 1)
         let reachability = Reachability(shards: 2, topology: topology)
         #expect(text(reachability) == "shard 0 has not started yet")
-        _ = reachability.note(0, connected: [], topology, nowNs: 0)
+        _ = reachability.note(0, .init(heardNs: 0, connected: []), topology)
         #expect(text(reachability) == "shard 1 has not started yet")
-        _ = reachability.note(1, connected: [], topology, nowNs: 3_000_000_000)
+        _ = reachability.note(1, .init(heardNs: 3_000_000_000, connected: []), topology)
         #expect(text(reachability, nowNs: 3_000_000_000) == nil)
         #expect(text(reachability, nowNs: 7_000_000_000) == "shard 0 has been unresponsive for 7 s")
         reachability.stop()
@@ -54,7 +54,7 @@ import Testing
     @Test func `whatever makes a node useless makes it unready`() throws {
         let topology = try topology(members: 3)
         let reachability = Reachability(shards: 1, topology: topology)
-        _ = reachability.note(0, connected: [node(2), node(3)], topology, nowNs: 0)
+        _ = reachability.note(0, .init(heardNs: 0, connected: [node(2), node(3)]), topology)
         reachability.beginTakingClients()
         let ready = Readiness(state: reachability.current, configuration: Configuration())
         #expect(ready.obstacle(nowNs: 0) == nil)
@@ -92,12 +92,12 @@ import Testing
     @Test func `enough members must be reachable from all shards`() throws {
         let topology = try topology(members: 3)
         let reachability = Reachability(shards: 2, topology: topology)
-        _ = reachability.note(0, connected: [node(2), node(3)], topology, nowNs: 0)
-        _ = reachability.note(1, connected: [], topology, nowNs: 0)
+        _ = reachability.note(0, .init(heardNs: 0, connected: [node(2), node(3)]), topology)
+        _ = reachability.note(1, .init(heardNs: 0, connected: []), topology)
         #expect(text(reachability) == "1 of 3 members can be reached, requests need 2")
         let state = reachability.current
         #expect(state.unavailablePartitions(Configuration(), own: node(1)) == 64)
-        _ = reachability.note(1, connected: [node(3)], topology, nowNs: 0)
+        _ = reachability.note(1, .init(heardNs: 0, connected: [node(3)]), topology)
         #expect(text(reachability) == nil)
         #expect(reachability.current.reachable == [node(3)])
         #expect(reachability.current.unavailablePartitions(Configuration(), own: node(1)) == 0)
@@ -106,7 +106,7 @@ import Testing
     @Test func `partitions without a quorum are counted though the node serves others`() throws {
         let topology = try topology(members: 6)
         let reachability = Reachability(shards: 1, topology: topology)
-        _ = reachability.note(0, connected: [node(2), node(3)], topology, nowNs: 0)
+        _ = reachability.note(0, .init(heardNs: 0, connected: [node(2), node(3)]), topology)
         #expect(text(reachability) == nil)
         let away = [node(4), node(5), node(6)]
         let expected = topology.partitioning.all.count { partition in
@@ -120,17 +120,18 @@ import Testing
     @Test func `who comes and goes is told once`() throws {
         let topology = try topology(members: 3)
         let reachability = Reachability(shards: 2, topology: topology)
-        #expect(reachability.note(0, connected: [node(2)], topology, nowNs: 0).found == [])
-        #expect(reachability.note(1, connected: [node(2)], topology, nowNs: 0).found == [node(2)])
-        #expect(reachability.note(1, connected: [node(2)], topology, nowNs: 0).found == [])
-        #expect(reachability.note(0, connected: [], topology, nowNs: 0).lost == [node(2)])
-        #expect(reachability.note(1, connected: [], topology, nowNs: 0).lost == [])
+        let linked = Reachability.Loop(heardNs: 0, connected: [node(2)])
+        #expect(reachability.note(0, linked, topology).found == [])
+        #expect(reachability.note(1, linked, topology).found == [node(2)])
+        #expect(reachability.note(1, linked, topology).found == [])
+        #expect(reachability.note(0, .init(heardNs: 0, connected: []), topology).lost == [node(2)])
+        #expect(reachability.note(1, .init(heardNs: 0, connected: []), topology).lost == [])
     }
 
     @Test func `an earlier topology does not replace a later one`() throws {
         let later = try topology(members: 3)
         let reachability = Reachability(shards: 1, topology: later)
-        _ = reachability.note(0, connected: [], try topology(members: 1), nowNs: 0)
+        _ = reachability.note(0, .init(heardNs: 0, connected: []), try topology(members: 1))
         #expect(reachability.current.topology == later)
     }
 }

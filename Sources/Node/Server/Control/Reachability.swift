@@ -95,21 +95,19 @@ final class Reachability: Sendable {
     }
 
     /// Takes note of what the loop of shard `index` tells, and returns what that changes.
-    func note(
-        _ index: Int, connected: [NodeNumber], isInformed: Bool = true, isDiskStalled: Bool = false,
-        catchUp: CatchUpStatus = CatchUpStatus(), _ topology: Topology, nowNs: UInt64
-    ) -> Change {
+    func note(_ index: Int, _ report: Loop, _ topology: Topology) -> Change {
         state.withLock { state in
-            let uninformedNs = isInformed ? nil : state.loops[index]?.uninformedNs ?? nowNs
+            var loop = report
+            if let ns = report.uninformedNs {
+                loop.uninformedNs = state.loops[index]?.uninformedNs ?? ns
+            }
             // In a list of its own: others may still read the one that they were given. Counting
             // references orders that as well, but ThreadSanitizer does not see it.
             var loops = state.loops
-            loops[index] = Loop(
-                heardNs: nowNs, uninformedNs: uninformedNs, connected: connected,
-                isDiskStalled: isDiskStalled, catchUp: catchUp)
+            loops[index] = loop
             state.loops = loops
             if topology.epoch > state.topology.epoch { state.topology = topology }
-            state.moves.note(state.topology, nowNs: nowNs)
+            state.moves.note(state.topology, nowNs: report.heardNs)
             let reachable = state.reachable
             let before = state.announced
             state.announced = reachable

@@ -14,10 +14,12 @@ extension Shard: ControlHost {
 
     func noteReachability() {
         let connected = topology.members.map(\.number).filter { peers.isReady($0) }
-        let change = services.reachability.note(
-            index, connected: connected, isInformed: dataPlane.isEpochConfirmed(now: loop.now),
-            isDiskStalled: dataPlane.isDiskStalled, catchUp: publishCatchUp(), topology,
-            nowNs: loop.now.monotonicNs)
+        let now = loop.now
+        let report = Reachability.Loop(
+            heardNs: now.monotonicNs,
+            uninformedNs: dataPlane.isEpochConfirmed(now: now) ? nil : now.monotonicNs,
+            connected: connected, isDiskStalled: dataPlane.isDiskStalled, catchUp: publishCatchUp())
+        let change = services.reachability.note(index, report, topology)
         for node in change.found {
             guard let member = topology.member(node) else { continue }
             services.log.info(

@@ -25,6 +25,17 @@ internal import Synchronization
 ///
 /// Confined to its loop, inside its `ShardHost`.
 final class Shard {
+    /// What the data directory has for a shard at the start.
+    struct FoundState: Sendable {
+        let hints: [HintAccountRecord]
+        let trees: FoundTrees
+        let logs: LogRecords
+        let intents: [IntentRecord]
+        let gaps: [PartitionName]
+        let journals: FoundJournals
+        let holdsWrites: Bool
+    }
+
     let index: Int
     let loop: EventLoop
     let services: NodeServices
@@ -84,30 +95,27 @@ final class Shard {
     private var topologyWaiters: [(batch: UInt64, done: () -> Void)] = []
 
     init(
-        index: Int, loop: EventLoop, services: NodeServices, number: NodeNumber,
-        topology: Topology, settings: ShardSettings, hints: [HintAccountRecord],
-        trees: FoundTrees, logs: LogRecords, intents: [IntentRecord], gaps: [PartitionName],
-        journals: FoundJournals, holdsWrites: Bool
+        loop: EventLoop, services: NodeServices, topology: Topology, settings: ShardSettings,
+        _ found: FoundState
     ) {
-        self.index = index
+        (index, number) = (settings.shard, settings.node)
         self.loop = loop
         self.services = services
-        self.number = number
         self.topology = topology
         mail = OutgoingMail(services.mailboxes)
         configuration = services.configuration.current
         rules = configuration.rules(topology)
-        dataPlane = DataPlane(settings: settings, topology: topology, journals: journals)
+        dataPlane = DataPlane(settings: settings, topology: topology, journals: found.journals)
         isCommittingAlways = settings.acknowledgesDurable
         verification = VerificationWatch(services, node: number, isFirst: index == 0)
         loop.passEnded = { [unowned self] in endPass() }
         configure(configuration)
-        apply(.hintsFound(hints))
-        apply(.treesFound(trees))
-        if !logs.isEmpty { apply(.logsFound(logs)) }
-        apply(.intentsFound(intents))
-        apply(.unverifiedFound(gaps))
-        if holdsWrites { apply(.writesHeld(true)) }
+        apply(.hintsFound(found.hints))
+        apply(.treesFound(found.trees))
+        if !found.logs.isEmpty { apply(.logsFound(found.logs)) }
+        apply(.intentsFound(found.intents))
+        apply(.unverifiedFound(found.gaps))
+        if found.holdsWrites { apply(.writesHeld(true)) }
         noteGaps()
         clients.open()
         startTimers()

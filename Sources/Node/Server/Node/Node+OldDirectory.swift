@@ -33,6 +33,7 @@ extension Node {
         let wish = JoinClient.Wish.probe(
             cluster: topology.clusterID, own.number, life: past.life, previous: past.previousLife)
         let secret = Array(configuration.clusterSecret.revealed.utf8)
+        let credentials = JoinClient.Credentials(description: description, secret: secret, tls: tls)
         let loop: EventLoop
         do {
             loop = try EventLoop(name: "probing")
@@ -46,7 +47,7 @@ extension Node {
             let patienceMs = address == own.peerAddress ? 0 : copyPatienceMs
             let endNs = SystemClock.monotonicNs() + patienceMs * 1_000_000
             while case .copy(let place) = JoinClient.ask(
-                target, to: wish, as: description, secret: secret, tls: tls, loop: loop)
+                target, to: wish, as: credentials, loop: loop)
             {
                 guard SystemClock.monotonicNs() < endNs else {
                     throw StartFailure(

@@ -88,7 +88,7 @@ extension Node {
 
     static func findTopology(
         _ configuration: Configuration, _ sockets: NodeSockets, _ past: inout DirectoryHistory,
-        _ description: MemberDescription, _ facts: NodeFacts, _ admin: AdminPort, _ log: Log
+        _ facts: NodeFacts, _ admin: AdminPort, _ log: Log
     ) throws(StartFailure) -> (Topology, RaftStored) {
         if let stored = past.topology {
             if let consensus = past.consensus { return (stored, consensus) }
@@ -98,6 +98,7 @@ extension Node {
                     + "with an empty data-dir to join as a new member")
             throw StartFailure(error.description)
         }
+        let description = describe(configuration, sockets, id: past.nodeID)
         if let defect = description.defect { throw StartFailure(defect) }
         try refuseOrphanedData(facts, configuration)
         let seeds = try JoinList(configuration, sockets)

@@ -79,17 +79,18 @@ public final class Node {
         do throws(StartFailure) {
             grown = try Self.findGrownCluster(past, configuration, sockets, description, log)
             (topology, consensus) = try Self.findTopology(
-                configuration, sockets, &past, description, facts, admin, log)
+                configuration, sockets, &past, facts, admin, log)
             number = try Self.findNumber(past, topology, configuration)
             try Self.refuseCopy(past, topology, description, configuration, sockets.tls)
             try Self.finishFlush(topology, facts, log)
+            let resources = NodeResources(
+                configuration: store, log: log, storage: storage, descriptors: descriptors,
+                tls: sockets.tls, access: admin.access)
+            let addresses = PeerAddresses(
+                own: number, at: description.addresses, seeds: configuration.join.map(\.description)
+            )
             services = try Self.makeServices(
-                store, log, storage, descriptors, sockets.tls, past, topology,
-                PeerAddresses(
-                    own: number, at: description.addresses,
-                    seeds: configuration.join.map(\.description)), startedNs: startedNs,
-                access: admin.access
-            ) { Lifecycle.shared.requestStop() }
+                resources, past, topology, addresses, startedNs: startedNs)
         } catch {
             Self.abandon(storage, facts, past, log)
             throw error
@@ -146,11 +147,11 @@ public final class Node {
     }
 
     private static func makeServices(
-        _ store: ConfigurationStore, _ log: Log, _ storage: RocksDBStorage,
-        _ descriptors: Descriptors, _ tls: NodeTLS, _ past: DirectoryHistory, _ topology: Topology,
-        _ addresses: PeerAddresses, startedNs: UInt64, access: NodeAccess,
-        requestStop: @escaping @Sendable () -> Void
+        _ resources: NodeResources, _ past: DirectoryHistory, _ topology: Topology,
+        _ addresses: PeerAddresses, startedNs: UInt64
     ) throws(StartFailure) -> NodeServices {
+        let (store, log) = (resources.configuration, resources.log)
+        let (storage, descriptors) = (resources.storage, resources.descriptors)
         let count = store.current.shardCount(cores: HostFacts.processorCount)
         var hosts: [ShardHost] = []
         for index in 0..<count {
@@ -162,21 +163,11 @@ public final class Node {
                 throw StartFailure(error.description)
             }
         }
-        let mailboxes = hosts.map { host in
-            Mailbox<ShardMessage>(loop: host.loop) { messages in
-                host.assumeIsolated { $0.shard?.receive(&messages, host: $0) }
-            }
-        }
         let now = Now(monotonicNs: startedNs, wallMs: SystemClock.wallMs())
         let services = NodeServices(
-            configuration: store, log: log, storage: storage, descriptors: descriptors, past: past,
-            topology: topology, addresses: addresses, startedAt: now, access: access, hosts: hosts,
-            mailboxes: mailboxes, tls: tls,
-            fail: { reason in
-                log.error("fatal error: the node is exiting", ["reason": .text(reason)])
-                StandardError.write("martlet: \(reason.printable)\n")
-                ProcessExit.now(status: 1)
-            }, requestStop: requestStop)
+            resources, past: past, topology: topology, addresses: addresses, startedAt: now,
+            hosts: hosts)
+        let mailboxes = services.mailboxes
         store.onCheck { before, after in
             after.clientsMax == before.clientsMax ? nil : descriptors.refusal(of: after)
         }
@@ -249,21 +240,20 @@ public final class Node {
         let services = services
         let topology = topology
         let consensus = consensus
-        let number = number
         // The first one last: what its control plane tells the shards, each of them has to hear.
         for (index, host) in services.hosts.enumerated().reversed() {
-            let own = hints.filter { services.shard(of: $0.partition) == index }
-            let ownGaps = gaps.filter { services.shard(of: $0) == index }
+            let found = Shard.FoundState(
+                hints: hints.filter { services.shard(of: $0.partition) == index }, trees: trees,
+                logs: logs, intents: intents, gaps: gaps.filter { services.shard(of: $0) == index },
+                journals: journals, holdsWrites: promise?.isOpen(at: topology) ?? false)
             settings.shard = index
             let settings = settings
             host.loop.perform {
                 host.assumeIsolated { host in
                     host.start { host in
                         let shard = Shard(
-                            index: index, loop: host.loop, services: services, number: number,
-                            topology: topology, settings: settings, hints: own, trees: trees,
-                            logs: logs, intents: intents, gaps: ownGaps, journals: journals,
-                            holdsWrites: promise?.isOpen(at: topology) ?? false)
+                            loop: host.loop, services: services, topology: topology,
+                            settings: settings, found)
                         if index == 0 {
                             shard.control = ControlShell(
                                 shard, services, topology: topology, consensus: consensus,

@@ -9,6 +9,16 @@ internal import MartletSettings
 internal import MartletStorage
 internal import Synchronization
 
+/// What a node opens before it knows its cluster.
+struct NodeResources {
+    let configuration: ConfigurationStore
+    let log: Log
+    let storage: RocksDBStorage
+    let descriptors: Descriptors
+    let tls: NodeTLS
+    let access: NodeAccess
+}
+
 /// What all parts of a node share, from any thread. Made once, before the first connection.
 final class NodeServices: Sendable {
     let configuration: ConfigurationStore
@@ -63,7 +73,7 @@ final class NodeServices: Sendable {
     /// Ends the process with one line: an operating error that nobody can go on after.
     let fail: @Sendable (String) -> Never
     /// Asks the whole node to stop in order.
-    let requestStop: @Sendable () -> Void
+    let requestStop: @Sendable () -> Void = { Lifecycle.shared.requestStop() }
 
     /// As the ring was cut at the start.
     private let partitioning: Partitioning
@@ -75,19 +85,22 @@ final class NodeServices: Sendable {
     let epochCeiling: EpochCeiling
 
     init(
-        configuration: ConfigurationStore, log: Log, storage: RocksDBStorage,
-        descriptors: Descriptors, past: DirectoryHistory, topology: Topology,
-        addresses: PeerAddresses,
-        startedAt: Now, access: NodeAccess, hosts: [ShardHost],
-        mailboxes: [Mailbox<ShardMessage>], tls: NodeTLS,
-        fail: @escaping @Sendable (String) -> Never,
-        requestStop: @escaping @Sendable () -> Void
+        _ resources: NodeResources, past: DirectoryHistory, topology: Topology,
+        addresses: PeerAddresses, startedAt: Now, hosts: [ShardHost]
     ) {
-        self.configuration = configuration
-        self.log = log
-        database = storage
-        self.descriptors = descriptors
-        self.tls = tls
+        let (storage, log) = (resources.storage, resources.log)
+        let mailboxes = hosts.map { host in
+            Mailbox<ShardMessage>(loop: host.loop) { messages in
+                host.assumeIsolated { $0.shard?.receive(&messages, host: $0) }
+            }
+        }
+        let fail: @Sendable (String) -> Never = { reason in
+            log.error("fatal error: the node is exiting", ["reason": .text(reason)])
+            StandardError.write("martlet: \(reason.printable)\n")
+            ProcessExit.now(status: 1)
+        }
+        (configuration, self.log, database) = (resources.configuration, log, storage)
+        (descriptors, tls, access) = (resources.descriptors, resources.tls, resources.access)
         scripts = ScriptStorage(
             of: access.sessionState, storage: storage, writer: scriptWriter, log: log)
         scripts.load()
@@ -108,14 +121,12 @@ final class NodeServices: Sendable {
             shards: hosts.count, topology: topology, founding: founding)
         self.addresses = addresses
         self.startedAt = startedAt
-        self.access = access
         access.sessionState.users.follow(topology)
         clock = SharedClock(startedAt)
         self.hosts = hosts
         self.mailboxes = mailboxes
         epochCeiling = past.ceiling
         self.fail = fail
-        self.requestStop = requestStop
         let failed: @Sendable (StorageError) -> Void = { fail($0.description) }
         committer = Committer(
             storage: storage, shards: hosts.count,

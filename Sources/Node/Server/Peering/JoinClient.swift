@@ -22,6 +22,13 @@ final class JoinClient: StreamHandler {
         case probe(cluster: UniqueID, NodeNumber, life: UInt64, previous: UInt64)
     }
 
+    /// Who asks, and what it proves that with.
+    struct Credentials: Sendable {
+        let description: MemberDescription
+        let secret: [UInt8]
+        let tls: NodeTLS
+    }
+
     enum Outcome: Sendable {
         case told(Topology)
         /// The cluster has decided against it; trying again changes nothing by itself.
@@ -53,13 +60,9 @@ final class JoinClient: StreamHandler {
     private var timer: Timer?
     private var done: ((Outcome) -> Void)?
 
-    private init(
-        _ wish: Wish, _ description: MemberDescription, secret: [UInt8],
-        done: @escaping (Outcome) -> Void
-    ) {
+    private init(_ wish: Wish, _ credentials: Credentials, done: @escaping (Outcome) -> Void) {
         self.wish = wish
-        self.description = description
-        self.secret = secret
+        (description, secret) = (credentials.description, credentials.secret)
         self.done = done
         var random = SeededRandom.fromSystem()
         proposal = ProposalID(joiningUpTo: .highest, random: random.next())
@@ -67,18 +70,18 @@ final class JoinClient: StreamHandler {
 
     /// Asks the node at `address` and waits for its answer.
     static func ask(
-        _ address: SocketAddress, to wish: Wish, as description: MemberDescription,
-        secret: [UInt8], tls: NodeTLS, loop: EventLoop, lookupMsMax: UInt64? = nil
+        _ address: SocketAddress, to wish: Wish, as credentials: Credentials, loop: EventLoop,
+        lookupMsMax: UInt64? = nil
     ) -> Outcome {
         let answer = Mutex<Outcome?>(nil)
         let signal = Semaphore()
         let box = AnswerBox(answer)
         loop.post {
-            let client = JoinClient(wish, description, secret: secret) { outcome in
+            let client = JoinClient(wish, credentials) { outcome in
                 box.value.withLock { $0 = outcome }
                 signal.signal()
             }
-            client.start(address, tls, loop, lookupMsMax: lookupMsMax)
+            client.start(address, credentials.tls, loop, lookupMsMax: lookupMsMax)
         }
         signal.wait()
         return box.value.withLock { $0 } ?? .failed("no answer")

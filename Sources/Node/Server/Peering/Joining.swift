@@ -47,7 +47,10 @@ struct Joining {
         self.log = log
     }
 
-    private var secret: [UInt8] { Array(configuration.clusterSecret.revealed.utf8) }
+    private var credentials: JoinClient.Credentials {
+        let secret = Array(configuration.clusterSecret.revealed.utf8)
+        return .init(description: description, secret: secret, tls: tls)
+    }
 
     private func open() throws(StartFailure) -> EventLoop {
         do {
@@ -64,8 +67,7 @@ struct Joining {
     func ask(_ address: SocketAddress) throws(StartFailure) -> JoinClient.Outcome {
         let loop = try open()
         defer { loop.stop() }
-        return JoinClient.ask(
-            address, to: wish, as: description, secret: secret, tls: tls, loop: loop)
+        return JoinClient.ask(address, to: wish, as: credentials, loop: loop)
     }
 
     /// Asks each seed once; nil if none sends a topology.
@@ -73,8 +75,7 @@ struct Joining {
         let loop = try open()
         defer { loop.stop() }
         for seed in seeds.members {
-            let outcome = JoinClient.ask(
-                seed, to: wish, as: description, secret: secret, tls: tls, loop: loop)
+            let outcome = JoinClient.ask(seed, to: wish, as: credentials, loop: loop)
             if case .told(let topology) = outcome { return topology }
         }
         return nil
@@ -95,8 +96,7 @@ struct Joining {
                 guard !Lifecycle.shared.isStopRequested else { throw .interruption }
                 let reason: String
                 let outcome = JoinClient.ask(
-                    seed, to: wish, as: description, secret: secret, tls: tls, loop: loop,
-                    lookupMsMax: Self.lookupMsMax)
+                    seed, to: wish, as: credentials, loop: loop, lookupMsMax: Self.lookupMsMax)
                 switch outcome {
                 case .told(let topology): return topology
                 case .refused(let words):

@@ -89,12 +89,10 @@ final class PeerLink: StreamHandler {
     private var plaintextGrace = PlaintextGrace()
 
     init(
-        node: NodeNumber, nodeID: UniqueID, address: String, purpose: Purpose,
-        _ host: any PeerHost, _ services: any PeerServices, dirty: DirtyPeers
+        to member: Member, purpose: Purpose, _ host: any PeerHost, _ services: any PeerServices,
+        dirty: DirtyPeers
     ) {
-        self.node = node
-        self.nodeID = nodeID
-        self.address = address
+        (node, nodeID, address) = (member.number, member.id, member.peerAddress)
         self.purpose = purpose
         self.host = host
         self.services = services

@@ -62,9 +62,7 @@ final class PeerTable {
                 link.update(address: member.peerAddress)
                 link.closeIfUnsupported(topology.featureLevel)
             } else {
-                links[index] = PeerLink(
-                    node: member.number, nodeID: member.id, address: member.peerAddress,
-                    purpose: purpose, host, services, dirty: dirty)
+                links[index] = PeerLink(to: member, purpose: purpose, host, services, dirty: dirty)
             }
         }
         for index in links.indices {
