@@ -19,8 +19,7 @@ struct Mail {
         guard reaches(index, target) else { return false }
         let connection = Connection(
             opener: index, shard: shard, generation: cluster.network.generation(index, target))
-        transmit(
-            message, by: view, from: index, shard, to: target, connection, isAnswer: false)
+        transmit(message, by: view, from: index, shard, to: target, connection)
         return true
     }
 
@@ -28,9 +27,7 @@ struct Mail {
     func sendAnswer(
         _ message: PeerMessage, from index: Int, shard: Int, on connection: Connection
     ) {
-        transmit(
-            message, by: nil, from: index, shard, to: connection.opener, connection,
-            isAnswer: true)
+        transmit(message, by: nil, from: index, shard, to: connection.opener, connection)
     }
 
     func areConnected(_ one: Int, _ other: Int) -> Bool {
@@ -41,9 +38,9 @@ struct Mail {
 
     private func transmit(
         _ message: PeerMessage, by view: PlacementView?, from index: Int, _ shard: Int,
-        to target: Int,
-        _ connection: Connection, isAnswer: Bool
+        to target: Int, _ connection: Connection
     ) {
+        let isAnswer = target == connection.opener
         guard let process = cluster[index].process else { return }
         if case .log = message,
             cluster.network.withoutLogMessages.contains(where: { $0 == index || $0 == target })
