@@ -260,6 +260,19 @@ private enum CounterExamples {
         #expect(try stage.test.ask("INCR n").errorLine?.outcome == .notDone)
     }
 
+    @Test func `a command that needs a stalled replica fails with NOQUORUM`() throws {
+        let test = try SessionCluster {
+            ($0.profile, $0.hasDetectors) = (.calm, false)
+            $0.consistency = Consistency(r: 3, w: 2, timeoutMs: 2000)
+        }
+        test.cluster.pause(3)
+        for _ in 0..<2 {
+            let reply = try test.ask("INCR k", at: 1)
+            #expect(reply.summary.contains("NOQUORUM"))
+            #expect(reply.errorLine?.outcome == .notDone)
+        }
+    }
+
     /// It has a locking round, but makes no proposal.
     @Test func `a DPUT that has waited for a transaction leaves the key queues intact`() throws {
         let test = try SessionCluster()

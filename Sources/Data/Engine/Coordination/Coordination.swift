@@ -47,9 +47,6 @@ struct Coordination: Sendable {
     var precomputations = Precomputations()
     var prefetches = PagePrefetches()
 
-    /// The locks that running transactions keep. Looked up and never iterated.
-    var keptLocks: [ObjectKey: HeldLocks] = [:]
-    var pinnedSlots = PinnedSlots()
     /// When the shard first reached a peer.
     var firstLinkNs: UInt64?
     /// When the last connection to each peer opened. Looked up and never iterated.
@@ -237,19 +234,7 @@ struct Coordination: Sendable {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         switch FlightKind(of: id) {
-        case .read where refusal == .busy: backOff(behindTransaction: id, &store, &context)
-        // Its request has waited in line until the round's timeout, or for a newer topology.
-        case .read
-        where (refusal == .late || refusal == .epoch)
-            && reads.rounds.look(
-                id, { $0?.isAwaitingLocks == true && $0?.locks.isOfMajority == true }):
-            backOff(id, &store, &context)
-        case .read where refusal == .locked || lacksArbiter(id, node, refusal, &context):
-            backOff(id, &store, &context)
-        case .read:
-            if refusal == .unreadable || refusal == .corrupt { noteLostCopy(of: node, in: id) }
-            noteRead(id, .failed, from: node, &store, &context)
-            noteLockResponse(id, from: node, &store, &context)
+        case .read: noteFailure(ofRead: id, at: node, refusal, &store, &context)
         case .write: noteFailure(ofWrite: id, at: node, refusal, &store, &context)
         case .forward:
             guard
@@ -399,17 +384,10 @@ extension Coordination {
             ("writes to other regions", remoteWrites.commandCount == 0),
             ("proposals", proposals.isEmpty), ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
-            (
-                "transactions",
-                replies.transactions.isEmpty && pinnedSlots.isEmpty && participant.branches.isEmpty
-            ),
+            ("transactions", replies.transactions.holdsNothing && participant.branches.isEmpty),
             ("prepared writes", participant.intentRounds.count == 0),
             ("validations", participant.validations.count == 0),
-            (
-                "locks",
-                keptLocks.isEmpty
-                    && lockService.keyLocks.all.allSatisfy { $0.lock.owner.link != nil }
-            ),
+            ("locks", lockService.keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
             ("partition logs", logs.replyCount == 0 && logs.lockCount == 0),
             ("repeated commands", undone.isEmpty && replies.repeated.isEmpty),
         ].filter { !$0.1 }.map(\.0)
@@ -421,7 +399,7 @@ extension Coordination: InFlightRequests {
         guard storeWaiters.commandCount == 0 else { return 0 }
         return min(
             reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
-            writes.rounds.least { $0.replicas.view.epoch }, pinnedSlots.oldestEpoch,
+            writes.rounds.least { $0.replicas.view.epoch }, replies.transactions.oldestEpoch,
             participant.branches.all.lazy.map(\.locks.replicas.view.epoch).min() ?? .max,
             lockService.intents.oldestEpoch, remoteWrites.oldestEpoch)
     }

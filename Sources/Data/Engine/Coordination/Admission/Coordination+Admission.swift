@@ -84,33 +84,11 @@ extension Coordination {
             gate.askIfNeeded(&context)
             return .epochGate
         }
-        if !isPart, !replies.transactions.isEmpty, case let slot = request.key.position.slot,
-            replies.transactions.isRunning(slot), !passesSlotTransaction(request)
-        {
-            return .transaction(slot: slot)
+        if !isPart, !replies.transactions.isEmpty, waitsForSlotTransaction(request) {
+            return .transaction(slot: request.key.position.slot)
         }
         // Other nodes may be writing under the new placement already, so reads wait too.
         return areWritesHeld ? .heldWrites : nil
-    }
-
-    /// Whether a request goes ahead although a slot transaction is running, which may be waiting
-    /// for the locks of the request's own transaction. To a `begin`, the slot transaction's keys
-    /// are locked, unless it already has one of them: the slot transaction then runs after it.
-    @inline(never)
-    private mutating func passesSlotTransaction(_ request: Request) -> Bool {
-        guard let id = request.claim?.id else { return request.endsTransaction }
-        let keys = replies.transactions.keys(on: request.key.position.slot)
-        return !keys.contains(request.key)
-            || keys.contains { lockService.keyLocks.isHeld(by: id, on: $0) }
-    }
-
-    /// Answers a `begin` that may not wait, if it would wait for a slot transaction.
-    mutating func rejectIfSlotIsBusy(
-        _ request: Request, at line: Line, _ context: inout ShardContext
-    ) -> Bool {
-        guard case .transaction = line, request.claim?.mayWait == false else { return false }
-        respond(to: request.origin, TransactionStep.busy, &context)
-        return true
     }
 
     /// When a held command stops waiting, so that reads can still succeed.

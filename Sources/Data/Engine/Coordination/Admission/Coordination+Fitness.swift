@@ -117,7 +117,7 @@ extension Coordination {
     ) {
         if injected(.trustsLaggingArbiter) { return }
         guard let key = reads.rounds[id]?.key, store.mayLackWrite(of: key, context) else { return }
-        noteMissingCopy(of: context.routing.node, in: id)
+        stepArbiter(.lackedCopy(context.routing.node), in: id, &store, &context)
     }
 
     /// Whether the command waits to learn if fallback nodes may take its disconnected primaries'

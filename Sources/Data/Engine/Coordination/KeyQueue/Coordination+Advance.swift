@@ -226,7 +226,7 @@ extension Coordination {
     /// The replica set for a command that starts now.
     @inline(__always)
     mutating func replicas(of key: ObjectKey, _ context: inout ShardContext) -> ReplicaSet {
-        if !pinnedSlots.isEmpty, let former = pinnedSlots.replicas(of: key) { return former }
+        if let former = replies.transactions.pinnedReplicas(of: key) { return former }
         return context.routing.replicas(of: key)
     }
 }

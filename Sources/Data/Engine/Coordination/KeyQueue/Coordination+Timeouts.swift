@@ -118,6 +118,9 @@ extension Coordination {
                 request.origin,
                 .error("NOQUORUM", .notDone, "the key is held by a transaction that has not ended"),
                 &context)
+        case .line(.retry)
+        where awaitsStalledReplica(command, replicas(of: request.key, &context), context):
+            rejectRead(command, nil, replicas(of: request.key, &context), &context)
         case .line(.log), .line(.retry):
             rejectForQuorum(request.origin, CoordinationError.logBusy, &context)
         case .line(.heldWrites): respond(to: request.origin, CoordinationError.writesHeld, &context)

@@ -25,7 +25,7 @@ extension Coordination {
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         if change.isFlush { backlog.discardWrites() }
-        for slot in replies.transactions.abandon(change) { pinnedSlots.unpin(slot) }
+        replies.transactions.abandon(change)
         forwarding.forgetRefusals()
         interruptBranches(change, &store, &context)
         logs.interrupt(change, &queues, &replies, &context)
@@ -111,7 +111,7 @@ extension Coordination {
         forwarding.forgetRefusals()
         guard !change.demoted.isEmpty else { return }
         let demoted = context.routing.change(of: change.demoted)
-        pinnedSlots.pin(replies.transactions.pin(demoted), to: former)
+        replies.transactions.pin(demoted, to: former)
         let isConcerned = { [transactions = replies.transactions] (position: Position) in
             demoted.concerns(position) && !transactions.isRunning(position.slot)
         }

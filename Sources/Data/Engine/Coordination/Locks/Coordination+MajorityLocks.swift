@@ -1,13 +1,6 @@
-internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
-internal import MartletInjection
-internal import MartletMembership
 internal import MartletObjects
-internal import MartletPeerProtocol
-internal import MartletPlacement
-internal import MartletRESP
-internal import MartletRecords
 internal import MartletReplication
 
 /// The locking rounds of `ordered` mode from feature level 5 on.
@@ -25,7 +18,7 @@ extension Coordination {
         _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
     ) -> Bool {
         guard context.usesMajorities(replicas), request.kind != .watch,
-            keptLocks.isEmpty || keptLocks[request.key] == nil
+            replies.transactions.keptLocks(on: request.key) == nil
         else { return false }
         return context.isOrdered(request.key) || request.operation.alwaysLocks
     }

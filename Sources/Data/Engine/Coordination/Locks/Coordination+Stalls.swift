@@ -1,12 +1,6 @@
-internal import MartletCausality
-internal import MartletCommands
 internal import MartletEssentials
-internal import MartletInjection
 internal import MartletMembership
-internal import MartletObjects
 internal import MartletPeerProtocol
-internal import MartletPlacement
-internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
@@ -68,9 +62,18 @@ extension Coordination {
         }
     }
 
+    @inline(__always)
+    func awaitsStalledReplica(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: borrowing ShardContext
+    ) -> Bool {
+        !stalledPeers.isEmpty && command.needsLock(replicas)
+            && locksMajority(command.request, replicas, context)
+            && Self.needsStalledReplica(command.request, replicas, context)
+    }
+
     /// Whether the request reads more than a majority, and cannot without a stalled replica. It
     /// must not hold locks while it waits for that.
-    static func needsStalledReplica(
+    private static func needsStalledReplica(
         _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
     ) -> Bool {
         let bounded = request.consistency.bounded(by: replicas.primaries)

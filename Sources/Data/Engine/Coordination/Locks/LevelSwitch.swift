@@ -1,14 +1,5 @@
-internal import MartletCausality
-internal import MartletCommands
 internal import MartletEssentials
-internal import MartletInjection
 internal import MartletMembership
-internal import MartletObjects
-internal import MartletPeerProtocol
-internal import MartletPlacement
-internal import MartletRESP
-internal import MartletRecords
-internal import MartletReplication
 
 /// The time after the cluster has reached feature level 5, in which a peer may still write without
 /// a proposal. Rounds lock every primary meanwhile, as such writes expect.

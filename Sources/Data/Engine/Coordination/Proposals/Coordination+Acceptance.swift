@@ -1,14 +1,9 @@
 internal import MartletCausality
-internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
-internal import MartletPlacement
-internal import MartletRESP
 internal import MartletRecords
-internal import MartletReplication
 
 /// A replica's side of proposals.
 ///

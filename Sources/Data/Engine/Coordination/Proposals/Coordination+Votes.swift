@@ -2,11 +2,8 @@ internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
-internal import MartletPlacement
-internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 

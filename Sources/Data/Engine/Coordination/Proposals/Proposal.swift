@@ -1,14 +1,9 @@
-internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletMembership
-internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
-internal import MartletRESP
 internal import MartletRecords
-internal import MartletReplication
 
 /// The writes of one or more commands on a key, which are made on a private copy and stored only
 /// once a majority has accepted them.

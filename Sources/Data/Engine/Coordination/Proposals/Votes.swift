@@ -1,13 +1,6 @@
-internal import MartletCausality
-internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletMembership
-internal import MartletObjects
 internal import MartletPeerProtocol
-internal import MartletPlacement
-internal import MartletRESP
-internal import MartletRecords
 internal import MartletReplication
 
 /// How the other replicas have responded to a proposal, by place.

@@ -55,7 +55,7 @@ extension Coordination {
             locks.places.each { if $0 < replicas.primaries { _ = quorum.askAlso($0) } }
             quorum.hold()
         } else if needsLock {
-            locks = planLocks(for: queues[head].command, replicas, &quorum, &context)
+            locks = planArbiterRound(for: queues[head].command, replicas, &quorum, &context)
         }
         var (asked, next) = (PlaceSet(), quorum.advance())
         while case .ask(let place) = next {
@@ -181,7 +181,7 @@ extension Coordination {
             let isReachable = context.routing.canReach(node)
             guard !restartMajority(id, failedAt: node, isUnfit: isReachable, &store, &context)
             else { return }
-            if isReachable { noteMissingCopy(of: node, in: id) }
+            if isReachable { stepArbiter(.lackedCopy(node), in: id, &store, &context) }
             addFallbacks(to: id, &context)
         }
         // A late response.
@@ -295,7 +295,7 @@ extension Coordination {
                 guard !result.isOfMajority else { return }
                 // A watched key's version must include what the lock's last holder has written.
                 shown = nil
-                keepLocks(of: result, on: queues[result.queue].key)
+                replies.transactions.keep(result.heldLocks, on: queues[result.queue].key)
             }
             evaluate(
                 dequeue(id), on: result.handle,

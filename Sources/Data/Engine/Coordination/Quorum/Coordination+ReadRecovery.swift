@@ -249,38 +249,14 @@ extension Coordination {
             if round.isAwaitingLocks, round.locks.isOfMajority {
                 return failRead(id, nil, &store, &context)
             }
-            // Its commands have timers of their own, which a renewed lease has extended.
-            if round.isAwaitingLocks,
-                lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
-                    != nil
-            {
-                _ = stalledPeers.probe(for: round, &context)
-                return backOff(id, &store, &context)
-            }
+            if stepArbiter(.timedOut, in: id, &store, &context) { return }
             for node in round.awaitedNodes { context.noteTimeout(of: node) }
             let repairs = (0..<round.replicas.primaries).count(where: round.quorum.isRepairing)
             context.counters.repairsFailed += UInt64(repairs)
             if round.isDetached { return reads.discard(id, nowNs: nowNs) }
             return failRead(id, round.quorum.shortfall, &store, &context)
         }
-        if !isSlow, round.isAwaitingLocks, !round.locks.isOfMajority {
-            var dueNs = nowNs < round.locks.untilNs ? round.locks.untilNs : .max
-            // A replica that waits for a transaction has not stalled.
-            if dueNs == .max,
-                lockService.keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id)
-                    != nil
-            {
-                let isStalled = stalledPeers.probe(for: round, &context)
-                // With the arbiter's lock, this round is what the transactions wait for.
-                guard round.locks.isAwaitingArbiter, !isStalled else {
-                    return backOff(id, &store, &context)
-                }
-                dueNs = nowNs + Self.claimCheckNs
-            }
-            reads.deadlines.schedule(id, atNs: min(dueNs, round.deadlineNs), nowNs: nowNs)
-            if dueNs == .max { giveUpLocking(id, &store, &context) }
-            return
-        }
+        if !isSlow, stepArbiter(.timerFired, in: id, &store, &context) { return }
         if !isSlow || !round.isDeadlineScheduled {
             _ = reads.rounds.update(id) { $0.isDeadlineScheduled = true }
             reads.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)

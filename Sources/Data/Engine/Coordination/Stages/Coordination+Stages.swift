@@ -2,8 +2,6 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPeerProtocol
-internal import MartletPlacement
-internal import MartletRESP
 internal import MartletRecords
 
 /// The stages of a command, in the one order in which every command passes them:
@@ -137,7 +135,8 @@ extension Coordination {
         {
             return .wait(.retry)
         }
-        return command.request.kind == .block ? startTransaction(command, replicas, &context) : nil
+        return command.request.kind == .block
+            ? startSlotTransaction(command, replicas, &context) : nil
     }
 
     // MARK: Load
@@ -229,12 +228,7 @@ extension Coordination {
             return .lock(handle, replicas)
         }
         if command.needsRead(replicas) {
-            if !stalledPeers.isEmpty, command.needsLock(replicas),
-                locksMajority(command.request, replicas, context),
-                Self.needsStalledReplica(command.request, replicas, context)
-            {
-                return .wait(.retry)
-            }
+            if awaitsStalledReplica(command, replicas, context) { return .wait(.retry) }
             let isAttached =
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
             return isAttached ? .done : .read(handle, replicas)

@@ -1,5 +1,4 @@
 internal import MartletCommands
-internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRecords
 

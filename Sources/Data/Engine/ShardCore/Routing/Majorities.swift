@@ -1,8 +1,6 @@
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
-internal import MartletPlacement
-internal import MartletRecords
 internal import MartletReplication
 
 extension ReplicaSet {

@@ -1,11 +1,17 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletPeerProtocol
 internal import MartletPlacement
+internal import MartletRESP
 internal import MartletRecords
 
-/// Running a transaction: it takes its slot, and submits its commands like a connection of its own.
+/// A block whose keys share a slot runs on their coordinator: it takes the slot, and submits its
+/// commands like a connection of its own.
+///
+/// It enters through `startSlotTransaction`, and `advanceTransactions` runs it. `Transactions` has
+/// all its state.
 extension Coordination {
-    mutating func startTransaction(
+    mutating func startSlotTransaction(
         _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Step {
         guard case .transaction(let transaction) = command.request.operation.engineOperation else {
@@ -44,9 +50,10 @@ extension Coordination {
             let request = ended.command.request
             respond(
                 to: request.origin, reply, after: context.batches.left(of: ended.hold), &context)
-            releaseKeptLocks(on: ended.lockedKeys, &store, &context)
+            for (key, locks) in replies.transactions.takeLocks(of: ended) {
+                release(locks, on: key, &store, &context)
+            }
             guard ended.isPinned else { break }
-            pinnedSlots.unpin(request.key.position.slot)
             stopCoordinating(where: { $0.slot == request.key.position.slot }, &store, &context)
         case .release(let slot):
             guard let lane = queues.first(in: .transaction(slot: slot)) else { break }
@@ -56,4 +63,27 @@ extension Coordination {
         }
         return true
     }
+
+    /// Whether a request waits for a transaction on its slot. That may itself be waiting for the
+    /// locks of the request's own transaction. So a `begin` waits only on the slot transaction's
+    /// keys, and only if it has none of them yet: the slot transaction otherwise runs after it.
+    @inline(never)
+    mutating func waitsForSlotTransaction(_ request: Request) -> Bool {
+        let slot = request.key.position.slot
+        guard replies.transactions.isRunning(slot) else { return false }
+        guard let id = request.claim?.id else { return !request.endsTransaction }
+        let keys = replies.transactions.keys(on: slot)
+        return keys.contains(request.key)
+            && !keys.contains { lockService.keyLocks.isHeld(by: id, on: $0) }
+    }
+
+    /// Answers a `begin` that may not wait, if it would wait for a slot transaction.
+    mutating func rejectIfSlotIsBusy(
+        _ request: Request, at line: Line, _ context: inout ShardContext
+    ) -> Bool {
+        guard case .transaction = line, request.claim?.mayWait == false else { return false }
+        respond(to: request.origin, TransactionStep.busy, &context)
+        return true
+    }
+
 }

@@ -1,8 +1,10 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletReplication
 
 /// The running transactions of a shard, at most one per slot, and whose turn it is.
 ///
@@ -18,7 +20,7 @@ struct Transactions: Sendable {
         /// See `PinnedSlots`.
         var isPinned = false
         /// The keys whose locks it keeps.
-        var lockedKeys: [ObjectKey] = []
+        fileprivate var lockedKeys: [ObjectKey] = []
         /// See `keys(on:)`; nil until they are needed.
         fileprivate var keys: Set<ObjectKey>?
     }
@@ -46,8 +48,14 @@ struct Transactions: Sendable {
     private var hasResumed = false
     private var parts = FIFO<Request>()
     private var startedCount = 0
+    /// Looked up and never iterated.
+    private var kept: [ObjectKey: HeldLocks] = [:]
+    private var pinnedSlots = PinnedSlots()
 
     @inline(__always) var isEmpty: Bool { running.isEmpty }
+    var holdsNothing: Bool { running.isEmpty && kept.isEmpty && pinnedSlots.isEmpty }
+    /// Of the pinned slots.
+    var oldestEpoch: UInt64 { pinnedSlots.oldestEpoch }
     /// Whether one goes on in the next pass at the latest.
     @inline(__always) var hasMore: Bool { !due.isEmpty || !yielded.isEmpty }
 
@@ -104,6 +112,7 @@ struct Transactions: Sendable {
             case .finished(let reply):
                 due.append(slot)
                 if slot == resumed { resumed = nil }
+                if running[slot]?.isPinned == true { pinnedSlots.unpin(slot) }
                 return running.removeValue(forKey: slot).map { .finish($0, reply) }
             }
         }
@@ -139,11 +148,6 @@ struct Transactions: Sendable {
 
     mutating func noteBusy(_ slot: UInt16, _ keys: [[UInt8]]) { running[slot]?.run.noteBusy(keys) }
 
-    mutating func noteLocked(_ key: ObjectKey) {
-        invariant(isRunning(key.position.slot), "no transaction is running")
-        running[key.position.slot]?.lockedKeys.append(key)
-    }
-
     mutating func noteReleased(_ slot: UInt16, commands: Int) {
         startedCount += commands
         due.append(slot)
@@ -156,21 +160,55 @@ struct Transactions: Sendable {
         if isDue { due.append(slot) }
     }
 
-    /// Pins the transactions that the change concerns, and returns the slots that are new to that.
-    mutating func pin(_ change: Routing.Change) -> [UInt16] {
+    // MARK: Locks
+
+    @inline(__always)
+    func keptLocks(on key: ObjectKey) -> HeldLocks? { kept.isEmpty ? nil : kept[key] }
+
+    /// Keeps a round's locks until the transaction on the key's slot has ended.
+    mutating func keep(_ locks: HeldLocks, on key: ObjectKey) {
+        if injected(.releasesWatchedKeys) { return }
+        // The transaction has the lock already, or this node is the only holder by now.
+        guard !locks.places.isEmpty else { return }
+        let earlier = kept.updateValue(locks, forKey: key)
+        invariant(earlier == nil, "a transaction has locked a key twice")
+        invariant(isRunning(key.position.slot), "no transaction is running")
+        running[key.position.slot]?.lockedKeys.append(key)
+    }
+
+    /// Returns the locks of a transaction that has ended, for the caller to release.
+    mutating func takeLocks(of ended: Running) -> [(ObjectKey, HeldLocks)] {
+        ended.lockedKeys.map { key in
+            guard let locks = kept.removeValue(forKey: key) else {
+                fatalError("a transaction has lost its lock")
+            }
+            return (key, locks)
+        }
+    }
+
+    // MARK: Topology changes
+
+    /// Nil unless the key's slot is pinned.
+    @inline(__always)
+    mutating func pinnedReplicas(of key: ObjectKey) -> ReplicaSet? {
+        pinnedSlots.isEmpty ? nil : pinnedSlots.replicas(of: key)
+    }
+
+    /// Pins the transactions that the change concerns to the routing before it.
+    mutating func pin(_ change: Routing.Change, to former: Routing) {
         let slots = running.keys.sorted().filter {
             change.concerns(slot: $0) && running[$0]?.isPinned == false
         }
         for slot in slots { running[slot]?.isPinned = true }
-        return slots
+        pinnedSlots.pin(slots, to: former)
     }
 
-    /// Fails the unstarted commands of the transactions that the change concerns. Returns their
-    /// slots.
-    mutating func abandon(_ change: Routing.Change) -> [UInt16] {
-        let slots = running.keys.sorted().filter { change.concerns(slot: $0) }
-        for slot in slots { running[slot]?.run.abandon(CoordinationError.abandoned) }
-        return slots
+    /// Fails the unstarted commands of the transactions that the change concerns.
+    mutating func abandon(_ change: Routing.Change) {
+        for slot in running.keys.sorted() where change.concerns(slot: slot) {
+            running[slot]?.run.abandon(CoordinationError.abandoned)
+            pinnedSlots.unpin(slot)
+        }
     }
 }
 
