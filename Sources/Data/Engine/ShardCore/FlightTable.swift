@@ -32,6 +32,8 @@ extension InFlight {
 struct FlightTable<Flight: InFlight>: Sendable {
     private struct Row {
         var uses: UInt64 = 0
+        /// Whether it has a flight. Comparing that with nil would copy it.
+        var isUsed = false
         var flight: Flight?
     }
 
@@ -51,7 +53,7 @@ struct FlightTable<Flight: InFlight>: Sendable {
         let index: Int
         if let reused = free.popLast() {
             index = Int(reused)
-            invariant(places[index].flight == nil, "the flight table reused an occupied row")
+            invariant(!places[index].isUsed, "the flight table reused an occupied row")
         } else {
             index = places.count
             places.append(Row())
@@ -60,6 +62,7 @@ struct FlightTable<Flight: InFlight>: Sendable {
         let uses = places[index].uses
         places[index].uses = uses == Self.usesMax ? 1 : uses + 1
         places[index].flight = consume flight
+        places[index].isUsed = true
         return id(of: index)
     }
 
@@ -70,10 +73,10 @@ struct FlightTable<Flight: InFlight>: Sendable {
 
     func holds(_ id: UInt64) -> Bool {
         let index = Int(UInt32(truncatingIfNeeded: id))
-        return index < places.count && self.id(of: index) == id && places[index].flight != nil
+        return index < places.count && self.id(of: index) == id && places[index].isUsed
     }
 
-    /// Reads a request in place, where the subscript would copy it.
+    /// Reads a request without retaining its parts. Only `update` also avoids moving it.
     func look<Result>(_ id: UInt64, _ body: (Flight?) -> Result) -> Result {
         guard holds(id) else { return body(nil) }
         return body(places[Int(UInt32(truncatingIfNeeded: id))].flight)
@@ -91,6 +94,7 @@ struct FlightTable<Flight: InFlight>: Sendable {
         let index = Int(UInt32(truncatingIfNeeded: id))
         count -= 1
         free.append(UInt32(index))
+        places[index].isUsed = false
         return places[index].flight.take()
     }
 
@@ -101,7 +105,7 @@ struct FlightTable<Flight: InFlight>: Sendable {
 
     /// In table order.
     var ids: [UInt64] {
-        places.indices.lazy.filter { places[$0].flight != nil }.map { id(of: $0) }
+        places.indices.lazy.filter { places[$0].isUsed }.map { id(of: $0) }
     }
 
     private func id(of index: Int) -> UInt64 {

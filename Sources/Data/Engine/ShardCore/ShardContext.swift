@@ -61,6 +61,7 @@ struct ShardContext: Sendable {
 
     /// Whether commands on the key take locks. Older builds know none. A linearizable key's do
     /// if its mode changes while they wait.
+    @inline(__always)
     func isOrdered(_ key: ObjectKey) -> Bool {
         routing.featureLevel >= .orderedMode
             && routing.keyspaces.mode(of: key.bytes) ?? settings.mode != .available

@@ -27,7 +27,7 @@ public struct Request: Sendable {
     }
 
     /// How the request is isolated from others. The engine dispatches on it once, in `execute`.
-    package enum Kind: Sendable, Equatable {
+    public enum Kind: Sendable, Equatable {
         /// A read, a blind write, or any command in `available` mode.
         case plain
         /// A read whose reply may be a `ReplyHandle` if it is large.
@@ -44,6 +44,19 @@ public struct Request: Sendable {
         case begin
         /// A later step, which has the lock or does without it.
         case step
+
+        /// The synthesized one is not inlined into other modules.
+        @inlinable
+        public static func == (left: Kind, right: Kind) -> Bool {
+            switch (left, right) {
+            case (.plain, .plain), (.streamedRead, .streamedRead),
+                (.stateDependent, .stateDependent),
+                (.block, .block), (.watch, .watch), (.begin, .begin), (.step, .step):
+                true
+            case (.optimisticRead(let leftNs), .optimisticRead(let rightNs)): leftNs == rightNs
+            case (_, _): false
+            }
+        }
     }
     /// What the receipt of a forwarded command needs besides its `Origin`.
     package struct ReceiptTerms: Sendable {

@@ -282,10 +282,14 @@ final class Cluster {
     }
 
     private func run(untilNs endNs: UInt64) {
+        var eventsAtOnce = 0
         // A protocol that has broken its promises may do anything.
         while !isBroken {
             let nextNs = min(schedule.nextNs ?? .max, nextTickNs)
             guard nextNs <= endNs else { break }
+            eventsAtOnce = nextNs > timeNs ? 0 : eventsAtOnce + 1
+            invariant(
+                eventsAtOnce < 2_000_000, "nodes keep exchanging messages while no time passes")
             timeNs = max(timeNs, nextNs)
             trace.timeNs = timeNs
             if nextTickNs <= timeNs {

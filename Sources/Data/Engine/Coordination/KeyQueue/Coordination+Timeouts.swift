@@ -119,8 +119,10 @@ extension Coordination {
                 .error("NOQUORUM", .notDone, "the key is held by a transaction that has not ended"),
                 &context)
         case .line(.retry)
-        where awaitsStalledReplica(command, replicas(of: request.key, &context), context):
+        where awaitsStalledReplica(command, replicas(of: request.key, &context), &context):
             rejectRead(command, nil, replicas(of: request.key, &context), &context)
+        case .line(.retry) where command.lock.wasOutvoted:
+            rejectForQuorum(request.origin, CoordinationError.lockTimeout, &context)
         case .line(.log), .line(.retry):
             rejectForQuorum(request.origin, CoordinationError.logBusy, &context)
         case .line(.heldWrites): respond(to: request.origin, CoordinationError.writesHeld, &context)

@@ -85,7 +85,7 @@ extension Coordination {
         _ id: UInt64, from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        switch reads.rounds.look(id, { $0?.isAwaitingLocks == true ? $0?.locks.isOfMajority : nil })
+        switch reads.rounds.update(id, { $0.isAwaitingLocks ? $0.locks.isOfMajority : nil }) ?? nil
         {
         case true: continueMajority(id, after: node, &store, &context)
         case false: stepArbiter(.responded(node), in: id, &store, &context)

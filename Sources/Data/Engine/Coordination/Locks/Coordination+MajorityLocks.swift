@@ -29,9 +29,9 @@ extension Coordination {
     /// healthy cluster all rounds begin at the same replica, and wait there without holding a lock.
     ///
     /// - Parameter avoided: the places that have failed the command's earlier rounds.
-    func planMajority(
+    mutating func planMajority(
         for request: Request, _ replicas: ReplicaSet, avoiding avoided: PlaceSet,
-        _ context: borrowing ShardContext
+        _ context: inout ShardContext
     ) -> RoundLocks? {
         var (places, candidates) = (
             replicas.ownPlace,
@@ -80,8 +80,8 @@ extension Coordination {
     mutating func requestNextLock(
         of id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let next = reads.rounds.update(id) { [routing = context.routing] round in
-            round.locks.takeDeferred(in: round.replicas, routing)
+        let next = reads.rounds.update(id) { round in
+            round.locks.takeDeferred(in: round.replicas, context.routing)
         }
         if let next, !next.isEmpty { requestLocks(at: next, of: id, &store, &context) }
     }

@@ -53,7 +53,7 @@ extension Coordination {
             let head = queues[queues.head(of: lane)].command
             guard !stalled.isEmpty else { continue }
             let other = planMajority(
-                for: head.request, round.replicas, avoiding: head.lock.avoided, context)
+                for: head.request, round.replicas, avoiding: head.lock.avoided, &context)
             if round.isAwaitingLocks && other?.places.intersection(stalled).isEmpty == true
                 || Self.needsStalledReplica(head.request, round.replicas, context)
             {
@@ -63,8 +63,8 @@ extension Coordination {
     }
 
     @inline(__always)
-    func awaitsStalledReplica(
-        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: borrowing ShardContext
+    mutating func awaitsStalledReplica(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Bool {
         !stalledPeers.isEmpty && command.needsLock(replicas)
             && locksMajority(command.request, replicas, context)

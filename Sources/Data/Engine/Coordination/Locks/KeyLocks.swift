@@ -123,7 +123,8 @@ struct KeyLocks: Sendable {
 
     @inline(__always)
     func contains(on key: ObjectKey, where matches: (Lock) -> Bool) -> Bool {
-        count > 0 && locks.index(of: key).map { locks.values[$0].contains(where: matches) } == true
+        guard count > 0, let index = locks.index(of: key) else { return false }
+        return locks.values[index].indices.contains { matches(locks.values[index][$0]) }
     }
 
     /// The keys at which a majority round waits, each with its locks.

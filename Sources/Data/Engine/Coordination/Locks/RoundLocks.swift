@@ -56,6 +56,7 @@ struct RoundLocks: Sendable {
     }
 
     /// The places that a majority round asks now.
+    @inline(__always)
     mutating func takeDeferred(in replicas: ReplicaSet, _ routing: Routing) -> PlaceSet {
         guard requested.isEmpty, var first = deferred.first else { return PlaceSet() }
         deferred.each {

@@ -14,7 +14,9 @@ internal import MartletReplication
 extension Coordination {
     /// A proposal that has not been sent yet.
     struct Draft {
-        var proposal: Proposal
+        /// In `proposals.table`. A proposal is large, and so is changed in place.
+        let index: Int
+        let replicas: ReplicaSet
         var recipients: WriteRound.Recipients
         /// The first command's, with a majority for w.
         let consistency: Consistency
@@ -75,18 +77,21 @@ extension Coordination {
         guard mayPropose(command, needs, size: size, replicas, &context) else { return nil }
         store.settleStamps(handle: handle, &context)
         if context.feed.isOn { store.noticeExpiry(of: handle, &context) }
-        var draft = Draft(
-            proposal: Proposal(
+        let index = proposals.table.insert(
+            Proposal(
                 staged: store.beginStaging(handle), handle: handle, first: command,
                 votes: Votes(replicas, locked: locks.places, needsLock: false),
-                lockRound: locks.round),
+                lockRound: locks.round), for: command.request.key)
+        stage(mutation, needs, of: command.request, inProposalAt: index, &store, &context)
+        if command.request.receipt != nil {
+            proposals.table.values[index].add(reply, to: command.request)
+        }
+        return Draft(
+            index: index, replicas: replicas,
             recipients: .init(
                 origin: command.request.origin, reply: reply, arrivedNs: command.arrivedNs),
-            consistency: consistency, deadlineNs: command.deadlineNs)
-        stage(mutation, needs, of: command.request, in: &draft.proposal, &store, &context)
-        draft.payloadSize = command.request.operation.payloadSize
-        if command.request.receipt != nil { draft.proposal.add(reply, to: command.request) }
-        return draft
+            consistency: consistency, deadlineNs: command.deadlineNs,
+            payloadSize: command.request.operation.payloadSize)
     }
 
     /// Returns false after rejecting a command whose write would fail.
@@ -100,7 +105,7 @@ extension Coordination {
         if context.space.holdsBatches, replies.refuseOnFullDisk(command.request, &context) {
             return false
         }
-        if !command.request.mayHaveReceipt(among: replicas, context) {
+        if !command.request.mayHaveReceipt(among: replicas) {
             refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
             return false
         }
@@ -111,29 +116,15 @@ extension Coordination {
     }
 
     private mutating func stage(
-        _ mutation: Mutation, _ needs: WriteNeeds, of request: Request, in proposal: inout Proposal,
+        _ mutation: Mutation, _ needs: WriteNeeds, of request: Request, inProposalAt index: Int,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let nowMs = context.now.wallMs
-        let existed = context.feed.isOn && proposal.staged.entry.object.isLive(nowMs: nowMs)
-        store.stage(
-            mutation, in: &proposal.staged, nowMs: nowMs, mayRetire: proposal.lockRound != 0,
-            &context)
-        proposal.needs.add(needs)
-        proposal.writeCount += 1
-        if context.settings.reportsProposals {
-            proposals.reports.append(
-                .staged(
-                    request.key, proposal.staged.entry.object, isFirst: proposal.writeCount == 1))
-        }
-        guard context.feed.isOn else { return }
-        let events =
-            context.feed.events.isEmpty
-            ? []
-            : KeyEvent.all(
-                of: request.operation, partOf: nil, mutation, existed: existed,
-                exists: proposal.staged.entry.object.isLive(nowMs: nowMs))
-        proposal.changes.append((request.origin, events))
+        proposals.table.values[index].stage(mutation, of: request, &store, &context)
+        proposals.table.values[index].needs.add(needs)
+        guard context.settings.reportsProposals else { return }
+        let proposal = proposals.table.values[index]
+        proposals.reports.append(
+            .staged(request.key, proposal.staged.entry.object, isFirst: proposal.writeCount == 1))
     }
 
     /// Adds the commands that wait for the key. A majority accepts the proposal after they have
@@ -158,30 +149,40 @@ extension Coordination {
         _ draft: inout Draft, from lane: LaneID, _ round: ReadRound.Result?,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let replicas = draft.proposal.votes.replicas
+        let (index, replicas) = (draft.index, draft.replicas)
         while let id = queues[lane].commands.first, mayJoin(id, draft, round, &store, &context) {
             let request = queues[id].command.request
             let scope = EvaluationScope(
                 hasSeenAll: round?.isComplete == true && queues.isServed(id))
             let evaluation = Evaluator.evaluate(
-                request, onLarge: &draft.proposal.staged.entry, in: scope, &context)
+                request, onLarge: &proposals.table.values[index].staged.entry, in: scope, &context)
             switch evaluation {
             case .reply(CoordinationError.diskFull, _): return
             case .reply(let reply, let isFound):
                 context.counters.reads += 1
                 if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
-                draft.attach(dequeue(id), reply, writes: false)
+                attach(.init(command: dequeue(id), reply: reply), to: &draft)
             case .write(let reply, .plain(let mutation)):
                 let (command, needs) = (
                     dequeue(id), WriteNeeds(.plain(mutation), of: request.operation)
                 )
-                let size = draft.proposal.staged.base.payloadSize
+                let size = proposals.table.values[index].update { $0.staged.base.payloadSize }
                 guard mayPropose(command, needs, size: size, replicas, &context) else { continue }
-                stage(mutation, needs, of: request, in: &draft.proposal, &store, &context)
-                draft.attach(command, reply, writes: true)
+                stage(mutation, needs, of: request, inProposalAt: index, &store, &context)
+                attach(.init(command: command, reply: reply, writes: true), to: &draft)
             case .write: fatalError("a command with a causal context has joined a proposal")
             }
         }
+    }
+
+    private mutating func attach(_ attached: WriteRound.Attached, to draft: inout Draft) {
+        let request = attached.command.request
+        if request.receipt != nil {
+            proposals.table.values[draft.index].add(attached.reply, to: request)
+        }
+        draft.deadlineNs = max(draft.deadlineNs, attached.command.deadlineNs)
+        draft.payloadSize += request.operation.payloadSize + attached.reply.memorySize
+        draft.recipients.attached.append(attached)
     }
 
     /// Whether the draft's quorum serves the command, and it adds little work.
@@ -189,12 +190,16 @@ extension Coordination {
         _ id: EntryID, _ draft: Draft, _ round: ReadRound.Result?, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        let (command, replicas) = (queues[id].command, draft.proposal.votes.replicas)
+        let (command, replicas) = (queues[id].command, draft.replicas)
+        let (handle, isAlone, firstDeadlineNs, isPaged) = proposals.table.values[draft.index].update
+        {
+            ($0.handle, $0.first.lock.isAlone, $0.first.deadlineNs, $0.staged.base.isPaged)
+        }
         let (request, operation) = (command.request, command.request.operation)
         guard request.kind == .plain || request.kind == .stateDependent && round != nil,
             operation.engineOperation == nil, queues.isCleared(id), !command.lock.isAlone,
-            !draft.proposal.first.lock.isAlone, context.now.monotonicNs < command.deadlineNs,
-            replies.repeated.isEmpty, request.mayHaveReceipt(among: replicas, context)
+            !isAlone, context.now.monotonicNs < command.deadlineNs,
+            replies.repeated.isEmpty, request.mayHaveReceipt(among: replicas)
         else { return false }
         // Only a round that has asked every primary for it can tell that its write is redundant.
         if operation.mayBeRedundant, round?.locksAll != true || !queues.isServed(id) {
@@ -202,11 +207,12 @@ extension Coordination {
         }
         guard draft.recipients.attached.count + 1 < Proposal.commandsMax,
             draft.payloadSize + operation.payloadSize <= Proposal.payloadSizeMax,
-            !isTooHeavyForPass(id, draft.proposal.handle, &store, &context),
-            !draft.proposal.staged.base.isPaged || !store.arePagesCold(context.now),
+            !isTooHeavyForPass(id, handle, &store, &context),
+            !isPaged || !store.arePagesCold(context.now),
             !operation.mayProcessMuch
                 || !operation.processes(
-                    over: context.settings.loopSizeMax, of: draft.proposal.staged.entry.object,
+                    over: context.settings.loopSizeMax,
+                    of: proposals.table.values[draft.index].staged.entry.object,
                     nowMs: context.now.wallMs)
         else { return false }
         let own = request.consistency.withMajorities(of: replicas).bounded(by: replicas.primaries)
@@ -214,7 +220,7 @@ extension Coordination {
         guard max(own.r, own.pr) <= shared.w || queues.isServed(id) || !operation.readsReplicas,
             // One that has waited for a transaction may have a longer timeout.
             command.deadlineNs + UInt64(own.timeoutMs) * 500_000 >= draft.deadlineNs,
-            draft.proposal.first.deadlineNs + UInt64(shared.timeoutMs) * 500_000
+            firstDeadlineNs + UInt64(shared.timeoutMs) * 500_000
                 >= command.deadlineNs
         else { return false }
         return (own.w, own.pw, own.dw) == (shared.w, shared.pw, shared.dw)
@@ -228,32 +234,37 @@ extension Coordination {
     mutating func propose(
         _ draft: consuming Draft, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let (replicas, handle) = (draft.proposal.votes.replicas, draft.proposal.handle)
-        store.pin(handle)
-        guard let record = ReplicaStore.record(of: draft.proposal.staged),
+        let (index, replicas) = (draft.index, draft.replicas)
+        store.pin(proposals.table.values[index].handle)
+        guard
+            let record = proposals.table.values[index].update({ ReplicaStore.record(of: $0.staged) }
+            ),
             record.count <= context.settings.recordSizeMax
-        else { return discard(draft.proposal, draft.recipients, &store, &context) }
-        var command = draft.proposal.first
+        else {
+            return discard(proposals.table.remove(at: index), draft.recipients, &store, &context)
+        }
+        let (needs, size) = proposals.table.values[index].update {
+            ($0.needs, $0.staged.base.payloadSize)
+        }
+        var command = proposals.table.values[index].first
         command.request.consistency = draft.consistency
         // A write that begins just before its timeout would have an unknown outcome.
         let leastNs = context.deadlineNs(
             timeoutMs: min(draft.consistency.timeoutMs, context.settings.requestTimeoutMs) / 2)
-        var round = WriteRound(
-            record, for: command, draft.recipients, replicas,
-            untilNs: max(draft.deadlineNs, leastNs), context)
-        round.describe(
-            draft.proposal.needs, size: draft.proposal.staged.base.payloadSize, command.request,
-            &context)
-        round.replay = WriteRound.Replay(command, beside: writes.bytes)
-        round.isProposed = true
-        let deadlineNs = round.deadlineNs
-        draft.proposal.id = writes.insert(round)
-        draft.proposal.startedNs = context.now.monotonicNs
-        writes.deadlines.schedule(
-            draft.proposal.id, atNs: deadlineNs, nowNs: context.now.monotonicNs)
+        let deadlineNs = context.atLeastATick(max(draft.deadlineNs, leastNs))
+        let id = writes.insert(
+            WriteRound(
+                record, for: command, draft.recipients, replicas, untilNs: deadlineNs, context))
+        let replay = WriteRound.Replay(command, beside: writes.bytes - record.count)
+        _ = writes.rounds.update(id) { round in
+            round.describe(needs, size: size, command.request, &context)
+            (round.replay, round.isProposed) = (replay, true)
+        }
+        let nowNs = context.now.monotonicNs
+        proposals.table.values[index].update { ($0.id, $0.startedNs) = (id, nowNs) }
+        writes.deadlines.schedule(id, atNs: deadlineNs, nowNs: nowNs)
         context.counters.proposals += 1
         context.work.noteStored(bytes: record.count)
-        let index = proposals.table.insert(draft.proposal, for: command.request.key)
         // A stalled replica that is not needed could only leave the outcome in doubt.
         var peers = context.routing.peers(in: replicas, asFitAs: .noSpace)
         if !replicas.isMajority(peers.union(replicas.ownPlace)) {
@@ -274,16 +285,15 @@ extension Coordination {
         if injected(.proposesWithoutLocks), votes.asked.isEmpty { targets = places }
         guard !targets.isEmpty else { return targets }
         proposals.lastSequence += 1
-        let found = writes.rounds.look(id) { [sequence = proposals.lastSequence] round in
-            round.map { round in
-                var write = ProposedWrite(
-                    record: round.record, timeoutMs: context.remainingMs(until: round.deadlineNs),
-                    sequence: sequence)
-                (write.wantsDurability, write.usesReserve) = (
-                    round.quorum.wantsDurability, round.usesReserve
-                )
-                return write
-            }
+        let sequence = proposals.lastSequence
+        let found = writes.rounds.update(id) { round in
+            var write = ProposedWrite(
+                record: round.record, timeoutMs: context.remainingMs(until: round.deadlineNs),
+                sequence: sequence)
+            (write.wantsDurability, write.usesReserve) = (
+                round.quorum.wantsDurability, round.usesReserve
+            )
+            return write
         }
         guard var write = found else { fatalError("a proposal has outlived its round") }
         (write.lock, write.needsLock, write.isResent) = (
@@ -363,7 +373,7 @@ extension Coordination {
         let reply = StepResult.Commit.branchStored.reply
         if request.receipt != nil { proposal.add(reply, to: request) }
         let draft = Draft(
-            proposal: proposal,
+            index: proposals.table.insert(proposal, for: request.key), replicas: replicas,
             recipients: .init(
                 origin: request.origin, reply: reply, arrivedNs: command.arrivedNs),
             consistency: request.consistency.withMajorities(of: replicas),
@@ -372,18 +382,27 @@ extension Coordination {
     }
 }
 
-extension Coordination.Draft {
-    fileprivate mutating func attach(_ command: PendingCommand, _ reply: Reply, writes: Bool) {
-        if command.request.receipt != nil { proposal.add(reply, to: command.request) }
-        deadlineNs = max(deadlineNs, command.deadlineNs)
-        payloadSize += command.request.operation.payloadSize + reply.memorySize
-        recipients.attached.append(.init(command: command, reply: reply, writes: writes))
-    }
-}
-
 extension Proposal {
     /// A larger reply is left out of its receipt.
     private static let replySizeMax = 8 << 20
+
+    fileprivate mutating func stage(
+        _ mutation: Mutation, of request: Request, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let nowMs = context.now.wallMs
+        let existed = context.feed.isOn && staged.entry.object.isLive(nowMs: nowMs)
+        store.stage(mutation, in: &staged, nowMs: nowMs, mayRetire: lockRound != 0, &context)
+        writeCount += 1
+        guard context.feed.isOn else { return }
+        let events =
+            context.feed.events.isEmpty
+            ? []
+            : KeyEvent.all(
+                of: request.operation, partOf: nil, mutation, existed: existed,
+                exists: staged.entry.object.isLive(nowMs: nowMs))
+        changes.append((request.origin, events))
+    }
 
     @inline(never)
     fileprivate mutating func add(_ reply: Reply, to request: Request) {
@@ -403,9 +422,7 @@ extension Proposal {
 extension Request {
     /// False if its client's node would ask other replicas for its receipt than these.
     @inline(__always)
-    fileprivate func mayHaveReceipt(among replicas: ReplicaSet, _ context: borrowing ShardContext)
-        -> Bool
-    {
+    fileprivate func mayHaveReceipt(among replicas: ReplicaSet) -> Bool {
         receipt.map { $0.epoch == UInt32(truncatingIfNeeded: replicas.view.epoch) } ?? true
     }
 }

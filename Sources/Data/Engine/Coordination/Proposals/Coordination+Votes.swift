@@ -17,7 +17,7 @@ extension Coordination {
     @inline(__always)
     mutating func proposalIndex(of id: UInt64) -> Int? {
         guard !proposals.isEmpty,
-            let key = writes.rounds.look(id, { $0?.isProposed == true ? $0?.key : nil })
+            let key = writes.rounds.update(id, { $0.isProposed ? $0.key : nil }) ?? nil
         else { return nil }
         guard let index = proposals.table.index(of: key) else {
             fatalError("a round has lost its proposal")
@@ -51,15 +51,15 @@ extension Coordination {
     mutating func review(
         proposalAt index: Int, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let votes = proposals.table.values[index].votes
-        switch votes.verdict {
+        switch proposals.table.values[index].update({ $0.votes.verdict }) {
         case .chosen: choose(proposals.table.remove(at: index), &store, &context)
         case .refused: withdraw(proposals.table.remove(at: index), &store, &context)
         case .defeated: abandon(proposals.table.remove(at: index), &store, &context)
-        case .open where votes.isStored:
+        case .open:
+            let votes = proposals.table.values[index].votes
+            guard votes.isStored else { return }
             let peers = context.routing.peers(in: votes.replicas, asFitAs: .stalled)
             send(proposalAt: index, to: peers.subtracting(votes.asked), isResent: false, &context)
-        case .open: break
         }
     }
 
@@ -70,7 +70,7 @@ extension Coordination {
         _ proposal: consuming Proposal, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (id, votes, replicas) = (proposal.id, proposal.votes, proposal.votes.replicas)
-        guard let record = writes.rounds.look(id, { $0?.record }) else {
+        guard let record = writes.rounds.update(id, { $0.record }) else {
             fatalError("a proposal has outlived its round")
         }
         guard commit(proposal, record: record, &store, &context) else {
@@ -174,8 +174,13 @@ extension Coordination {
                 reject(refused: command, round.replicas, &context)
             }
         }
-        // The topology that the replicas have is on its way.
-        requeue(repeated, in: refusal == .epoch ? .retry : nil, &context)
+        // The topology that the replicas have is on its way. A second refusal in spite of locks may
+        // have a lasting cause too, and trying again at once would spin.
+        var waits = refusal == .epoch
+        for index in repeated.indices where proposal.lockRound != 0 {
+            if exchange(&repeated[index].lock.wasOutvoted, with: true) { waits = true }
+        }
+        requeue(repeated, in: waits ? .retry : nil, &context)
         end(proposal, mayBeMerged: false, &store, &context)
     }
 
@@ -219,8 +224,8 @@ extension Coordination {
     mutating func reviewProposals(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for key in proposals.table.keys {
             guard let index = proposals.table.index(of: key) else { continue }
-            let proposal = proposals.table.values[index]
-            let (votes, ageNs) = (proposal.votes, context.now.monotonicNs - proposal.startedNs)
+            let votes = proposals.table.values[index].votes
+            let ageNs = context.now.monotonicNs - proposals.table.values[index].startedNs
             let peers = context.routing.peers(in: votes.replicas, asFitAs: .stalled)
             let responsive = context.routing.peers(in: votes.replicas, asFitAs: .noSpace)
             if ageNs >= StalledPeers.silenceNs {
@@ -229,6 +234,7 @@ extension Coordination {
                 }
             }
             guard votes.awaited.intersection(responsive).isEmpty else { continue }
+            let proposal = proposals.table.values[index]
             if let dot = proposal.staged.lastDot,
                 store.withObject(proposal.handle, { $0.context.contains(dot) })
             {

@@ -9,7 +9,7 @@ internal import MartletRecords
 /// once a majority has accepted them.
 ///
 /// Its `WriteRound` has the record and the replies, and takes over when it is chosen.
-struct Proposal: Sendable {
+struct Proposal: InFlight {
     /// Bounds the work of one round, and what is repeated if it is refused.
     static let (commandsMax, payloadSizeMax) = (1024, 256 << 10)
 
@@ -35,7 +35,7 @@ struct Proposal: Sendable {
     var key: ObjectKey { first.request.key }
 }
 
-/// The proposals in flight, at most one for each key.
+/// The proposals that are being drafted or are in flight, at most one for each key.
 struct Proposals: Sendable {
     /// How long the blind writes of a key lock a majority after two have collided.
     private static let contendedNs: UInt64 = 1_000_000_000

@@ -39,7 +39,7 @@ extension Coordination {
             guard
                 let planned = planMajority(
                     for: queues[head].command.request, replicas,
-                    avoiding: queues[lockOf: head].avoided, context)
+                    avoiding: queues[lockOf: head].avoided, &context)
             else {
                 endWithoutMajority(dequeue(head), handle, replicas, &store, &context)
                 return false

@@ -228,7 +228,7 @@ extension Coordination {
             return .lock(handle, replicas)
         }
         if command.needsRead(replicas) {
-            if awaitsStalledReplica(command, replicas, context) { return .wait(.retry) }
+            if awaitsStalledReplica(command, replicas, &context) { return .wait(.retry) }
             let isAttached =
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
             return isAttached ? .done : .read(handle, replicas)

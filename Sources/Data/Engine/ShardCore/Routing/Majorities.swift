@@ -46,6 +46,7 @@ extension ShardContext {
 
 extension Routing {
     /// The order in which every round locks: by region, and then by number.
+    @inline(__always)
     func lockRank(of node: NodeNumber) -> UInt32 {
         UInt32(regions.areSeveral ? regions.region(of: node) : 0) << 16 | UInt32(node.rawValue)
     }
@@ -56,6 +57,7 @@ extension Routing {
     }
 
     /// The other holders that are at least so fit.
+    @inline(__always)
     func peers(in replicas: ReplicaSet, asFitAs limit: Fitness) -> PlaceSet {
         var places = PlaceSet()
         for place in 0..<replicas.holders
