@@ -29,15 +29,16 @@ extension ProcessTests {
             for group in ["g", "h"] { try writer.run("XGROUP", "CREATE", "s", group, "$") }
             let readers = try servers.map { try block("XREAD BLOCK 0 STREAMS none s $ $", at: $0) }
             let consumers = try zip(["g a", "h a", "g b"], servers).map {
-                try block("XREADGROUP GROUP \($0) BLOCK 0 STREAMS s >", at: $1)
+                try block("XREADGROUP GROUP \($0) COUNT 1 BLOCK 0 STREAMS s >", at: $1)
             }
             try writer.run("XADD", "s", "2", "f", "v")
             for client in readers + [consumers[1]] {
                 #expect(try client.reply() == reply("s", "2-0"))
             }
-            #expect(try consumers[0].reply() == reply("s", "2-0"))
             try writer.run("XADD", "s", "3", "f", "v")
-            #expect(try consumers[2].reply() == reply("s", "3-0"))
+            // A consumer counts as blocked before its place in the line is registered.
+            let both = [try consumers[0].reply(), try consumers[2].reply()]
+            #expect(both.contains(reply("s", "2-0")) && both.contains(reply("s", "3-0")))
             #expect(try writer.say("XREAD BLOCK 20 STREAMS s $") == .nullArray)
         }
 
