@@ -56,6 +56,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let fifth = FeatureLevel(rawValue: 5)
     /// `ordered` mode by majorities: proposals, their locks and receipts.
     public static let proposals = fifth
+    /// Spans of TTLs, marks of removals and the register of `SET NX`, which merge without a clock.
+    public static let lives = fifth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial

@@ -1,10 +1,10 @@
 public import MartletCausality
 
-/// A dotted value of a string cell: what one write event left behind and nobody has overwritten.
+/// What one write event has left in a key's head, and no write has superseded.
 ///
-/// One dot has two parts that live and die apart: the content (a register, or one actor's share of
-/// a counter: see Counter.swift) and a deadline. `EXPIRE` replaces deadlines and leaves contents
-/// alone, so that a concurrent `SET` is neither expired nor hidden by it.
+/// One dot has two parts that are superseded separately: the content (a register, or one actor's
+/// share of a counter: see Counter.swift) and a deadline. `EXPIRE` replaces deadlines and leaves
+/// contents alone, so that a concurrent `SET` is neither expired nor hidden by it.
 ///
 /// Invariant: at least one part is present.
 public struct Entry: Sendable, Equatable {
@@ -46,16 +46,19 @@ public struct Entry: Sendable, Equatable {
 
     public var dot: Dot
     public var stamp: Timestamp
-    /// How far above its stamp the entry stands in the order of siblings: an overwrite is lifted
-    /// above what was acknowledged before it (`Overwrite`). What it means for increments and
-    /// deadlines, which may have been made by somebody who had seen it, goes by the stamp alone.
+    /// Added to the timestamp in the order of siblings, and nowhere else. It raises an overwrite
+    /// above what was acknowledged before it: see `Overwrite`.
     public private(set) var lift: UInt64 = 0
     public var content: Content
     public var deadline: Deadline
-    /// A register whose writer said what it has seen (`DPUT`), or that starts a counter: increments
-    /// that it has not seen count into it whenever they were made. A plain write means to replace
-    /// all that is older. False where there is no register any more.
+    /// Of the deadline.
+    var span = TTLSpan.implicit
+    /// Whether concurrent increments count into the register even if they are older, as into that
+    /// of a `DPUT`. A plain `SET` replaces older ones. False once the register is gone.
     public var isCausal: Bool
+    /// Whether the register comes from a `SET NX` at feature level 5. It is no overwrite: all
+    /// concurrent increments count into it, and it voids no TTL.
+    var isConditional = false
 
     public init(
         dot: Dot, stamp: Timestamp, content: Content, deadline: Deadline, isCausal: Bool = false
@@ -73,10 +76,19 @@ public struct Entry: Sendable, Equatable {
         isCausal = other.isCausal
     }
 
-    /// Whether what `share` has added counts into this register.
-    func counts(_ share: Entry) -> Bool { isCausal || stamp <= share.stamp }
+    mutating func dropContent() { (content, isCausal, isConditional) = (.none, false, false) }
 
-    /// Whether it is a whole value, be it past its deadline.
+    mutating func dropDeadline() { (deadline, span) = (.none, .implicit) }
+
+    /// Whether what `share` has added counts into this register.
+    func counts(_ share: Entry) -> Bool { isCausal || isConditional || stamp <= share.stamp }
+
+    /// Nil without a deadline, and for one that never comes.
+    var deadlineMs: UInt64? { if case .at(let ms) = deadline { ms } else { nil } }
+
+    var isShare: Bool { if case .share = content { true } else { false } }
+
+    /// Whether it is a whole value, expired or not.
     public var isRegister: Bool {
         switch content {
         case .register, .expired: true
@@ -104,10 +116,10 @@ public struct Entry: Sendable, Equatable {
         lift = rank.rawValue - stamp.rawValue + 1
     }
 
-    /// Takes in how far it was lifted elsewhere.
+    /// Merges the lift of another copy.
     mutating func lift(asFarAs other: UInt64) { lift = max(lift, other) }
 
-    /// Takes a stamp in place of one that cannot be true, and all that came of it.
+    /// Replaces an impossible timestamp, and the lift that was based on it.
     mutating func settle(at stamp: Timestamp) {
         self.stamp = stamp
         lift = 0

@@ -21,9 +21,9 @@ public enum DeadlineChange: Sendable, Equatable {
 
 /// What a command does to an object, said without causality: the engine adds the dot and the stamp.
 public enum Mutation: Sendable, Equatable {
-    /// Overwrites all that the coordinator knows of the key. If it `startsCounter`, concurrent
-    /// increments count into the value, even earlier ones.
-    case assign([UInt8], deadline: DeadlineChange, startsCounter: Bool = false)
+    /// Supersedes all that the coordinator knows of the key. `ifAbsent` marks a `SET NX`, which
+    /// replaces nothing that it has not seen.
+    case assign([UInt8], deadline: DeadlineChange, ifAbsent: Bool = false)
     /// Adds to the key as a counter; concurrent increments add up. The deadline stays.
     case increment(Int64)
     /// The same for decimal amounts (`INCRBYFLOAT`).
@@ -42,16 +42,10 @@ public enum Mutation: Sendable, Equatable {
     /// other. So the command must read a quorum first.
     indirect case replace(Value, deadlineMs: UInt64?)
 
-    /// For `SET NX`. Creating a key as 0 prepares it for increments, and must not undo those that
-    /// another region has made meanwhile.
-    public static func create(_ value: [UInt8], deadline: DeadlineChange) -> Mutation {
-        .assign(value, deadline: deadline, startsCounter: value.elementsEqual("0".utf8))
-    }
-
     /// Whether it replaces the whole value, including what only other replicas hold.
     public var isOverwrite: Bool {
         switch self {
-        case .assign(_, _, let startsCounter): !startsCounter
+        case .assign(_, _, let ifAbsent): !ifAbsent
         case .delete, .replace(.string, _): true
         case .increment, .incrementDecimal, .setDeadline, .vacate, .edit, .replace: false
         }

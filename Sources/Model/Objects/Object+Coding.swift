@@ -16,7 +16,8 @@ public import MartletEssentials
 //       u8     content kind | deadline kind << 4    }
 //       varint lift; the highest bit of the kinds   }
 //              is set when there is one (version 4) }
-//       varint deadline in ms since 1970            } deadline kind 1 only
+//       varint deadline in ms since 1970            } deadline kinds 1 and 3
+//       …      span                                 } deadline kinds 3 and 4
 //       …      content                              }
 //     …        marks of counters (CounterMark+Coding), from version 2 on
 //     …        collections (Collections+Coding), in types 2 and 3
@@ -26,6 +27,11 @@ public import MartletEssentials
 // zigzag varint), 3 share of decimals (varint start, 16 bytes little endian, two's complement), 4
 // expired register, 5 and 6 expired shares (as 2 and 3), 7 causal register (as 1; from version 3
 // on). Deadline kinds: 0 none, 1 at, 2 never.
+//
+// Feature level 5 adds kinds to versions 4 and 5. Content: 8 register of a `SET NX` (as 1), 9 the
+// same expired. Deadlines: 3 at and 4 never, each with a span. A span is two varints, modulo 2^64:
+// how long before the entry's timestamp it starts, and how long after the later of that timestamp
+// and the deadline it ends.
 //
 // The checksum is made by the coordinator and travels with the record, so that bytes which changed
 // in memory, on a wire or on a disk are found by whoever decodes them.
@@ -52,6 +58,9 @@ extension Object {
     /// What expired shares add to their content kind.
     private static let shareExpired: UInt8 = 3
     private static let causalRegister: UInt8 = 7
+    private static let (conditionalRegister, expiredConditional): (UInt8, UInt8) = (8, 9)
+    /// What a span adds to a deadline kind.
+    private static let hasSpan: UInt8 = 2
     /// Beside the kinds of an entry.
     private static let liftFlag: UInt8 = 0x80
 
@@ -90,9 +99,11 @@ extension Object {
         bytes.append(type | (deadlineMsAny ? Self.deadlineFlag : 0))
         context.encode(into: &bytes)
         bytes.appendVarint(UInt64(entries.count))
-        entries.forEach { Self.encode($0, into: &bytes) }
+        for index in entries.indices { Self.encode(entries[index], into: &bytes) }
         if version > Self.formatVersionWithoutCounters { covered.encode(into: &bytes) }
-        collections?.encode(into: &bytes, outlining: generation, deltaCount: deltaCount)
+        collections?.encode(
+            into: &bytes, outlining: generation, deltaCount: deltaCount,
+            generation == nil ? nil : lastLifeOutline)
         bytes.appendChecksum()
         return bytes
     }
@@ -152,6 +163,7 @@ extension Object {
         guard deadlineMsAny == (type & Self.deadlineFlag != 0) else {
             throw .invalid("deadline flag")
         }
+        if hasCollections, !isOutline { cacheLastLife() }
     }
 
     /// Whether the record may hold something that expires, told by two bytes: what a walk over all
@@ -181,13 +193,13 @@ extension Object {
         guard collections == nil else { return Self.formatVersion }
         var version =
             covered.isEmpty ? Self.formatVersionWithoutCounters : Self.formatVersionWithoutCausal
-        entries.forEach { entry in
-            if case .share = entry.content {
-                version = max(version, Self.formatVersionWithoutCausal)
-            }
-            if entry.isCausal { version = max(version, Self.formatVersionWithoutLifts) }
-            if entry.lift > 0 { version = Self.formatVersionWithoutCollections }
+        // By index: walking the list copies it.
+        for index in entries.indices {
+            if entries[index].isShare { version = max(version, Self.formatVersionWithoutCausal) }
+            if entries[index].isCausal { version = max(version, Self.formatVersionWithoutLifts) }
+            if entries[index].lift > 0 { version = Self.formatVersionWithoutCollections }
         }
+        if hasSpans { version = Self.formatVersionWithoutCollections }
         return version
     }
 
@@ -205,19 +217,24 @@ extension Object {
         let content: UInt8 =
             switch entry.content {
             case .none: 0
-            case .register: entry.isCausal ? causalRegister : 1
+            case .register:
+                entry.isConditional ? conditionalRegister : entry.isCausal ? causalRegister : 1
             case .share(let share): share.total.kind + (share.isExpired ? shareExpired : 0)
-            case .expired: 4
+            case .expired: entry.isConditional ? expiredConditional : 4
             }
-        let deadline: UInt8 =
+        var deadline: UInt8 =
             switch entry.deadline {
             case .none: 0
             case .at: 1
             case .never: 2
             }
+        if !entry.span.isImplicit { deadline += hasSpan }
         bytes.append(content | deadline << 4 | (entry.lift > 0 ? liftFlag : 0))
         if entry.lift > 0 { bytes.appendVarint(entry.lift) }
         if case .at(let deadlineMs) = entry.deadline { bytes.appendVarint(deadlineMs) }
+        if !entry.span.isImplicit {
+            entry.span.encode(of: entry.stamp, deadlineMs: entry.deadlineMs, into: &bytes)
+        }
         switch entry.content {
         case .none, .expired: break
         case .register(let value): bytes.appendSized(value)
@@ -240,26 +257,32 @@ extension Object {
             lift = try reader.readVarint()
             guard lift > 0, lift <= .max - stamp.rawValue else { throw .invalid("lift") }
         }
-        let deadline: Entry.Deadline
+        let isOfLevel5 = kinds >> 4 > hasSpan || kinds & 0x0F >= conditionalRegister
+        guard !isOfLevel5 || version > formatVersionWithoutLifts else {
+            throw .invalid("kinds of an entry")
+        }
+        var entry = Entry(dot: dot, stamp: stamp, content: .none, deadline: .none)
         switch kinds >> 4 {
-        case 0: deadline = .none
-        case 1:
+        case 0: break
+        case 1, 1 + hasSpan:
             let deadlineMs = try reader.readVarint()
             // What is after it no client can have asked for.
             guard deadlineMs <= UInt64(Int64.max) else { throw .invalid("deadline") }
-            deadline = .at(deadlineMs)
-        case 2: deadline = .never
+            entry.deadline = .at(deadlineMs)
+        case 2, 2 + hasSpan: entry.deadline = .never
         default: throw .invalid("deadline kind")
         }
-        let content: Entry.Content
+        if kinds >> 4 > hasSpan {
+            entry.span = try TTLSpan(of: stamp, deadlineMs: entry.deadlineMs, from: &reader)
+        }
         switch kinds & 0x0F {
-        case 0: content = .none
-        case 1, causalRegister:
+        case 0: break
+        case 1, causalRegister, conditionalRegister:
             guard kinds & 0x0F == 1 || version > formatVersionWithoutCausal else {
                 throw .invalid("content kind")
             }
             if skipsString { _ = try reader.skipSized() }
-            content = .register(skipsString ? [] : try reader.readSized())
+            entry.content = .register(skipsString ? [] : try reader.readSized())
         case 2, 3, 5, 6:
             let isExpired = kinds & 0x0F > shareExpired
             guard version > 1 || !isExpired else { throw .invalid("content kind") }
@@ -268,14 +291,33 @@ extension Object {
             let kind = kinds & 0x0F - (isExpired ? shareExpired : 0)
             var share = Share(start: start, total: try Amount(kind: kind, from: &reader))
             share.isExpired = isExpired
-            content = .share(share)
-        case 4: content = .expired
+            entry.content = .share(share)
+        case 4, expiredConditional: entry.content = .expired
         default: throw .invalid("content kind")
         }
-        var entry = Entry(
-            dot: dot, stamp: stamp, content: content, deadline: deadline,
-            isCausal: kinds & 0x0F == causalRegister)
+        entry.isCausal = kinds & 0x0F == causalRegister
+        entry.isConditional = kinds & 0x0F >= conditionalRegister
         entry.lift(asFarAs: lift)
         return entry
+    }
+}
+
+extension TTLSpan {
+    /// - Parameter stamp: of the TTL's entry.
+    func encode(of stamp: Timestamp, deadlineMs: UInt64?, into bytes: inout [UInt8]) {
+        let least = TTLSpan(since: stamp, deadlineMs: deadlineMs, covering: stamp)
+        bytes.appendVarint(least.since.rawValue &- since.rawValue)
+        bytes.appendVarint(until.rawValue &- least.until.rawValue)
+    }
+
+    init(of stamp: Timestamp, deadlineMs: UInt64?, from reader: inout ByteReader)
+        throws(DecodingError)
+    {
+        self.init(since: stamp, deadlineMs: deadlineMs, covering: stamp)
+        since = Timestamp(rawValue: since.rawValue &- (try reader.readVarint()))
+        until = Timestamp(rawValue: until.rawValue &+ (try reader.readVarint()))
+        guard since <= until, since < Self.end, stamp <= until, !isImplicit else {
+            throw .invalid("span of a TTL")
+        }
     }
 }

@@ -5,12 +5,18 @@ internal import MartletEssentials
 // extend the key's life, and the values then have to come from a replica that has not dropped them.
 
 extension Object {
+    /// Values of earlier lives do not count.
     public var hasDroppedValue: Bool {
-        for index in entries.indices where entries[index].content.hasExpired { return true }
+        for index in entries.indices
+        where entries[index].content.hasExpired && life.shows(entries[index].stamp) {
+            return true
+        }
         return false
     }
 
-    public var droppedDots: [Dot] { entries.filter(\.content.hasExpired).map(\.dot) }
+    public var droppedDots: [Dot] {
+        entries.filter { $0.content.hasExpired && life.shows($0.stamp) }.map(\.dot)
+    }
 
     /// Takes the dropped values that `other` has, and nothing else. Returns whether it had any.
     public mutating func restoreValues(from other: Object) -> Bool {

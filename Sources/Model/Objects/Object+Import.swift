@@ -19,6 +19,7 @@ extension Object {
         else { return nil }
         try self.init(decoding: bytes)
         guard canBeWritten else { throw .invalid("imported object") }
+        self = inLevel4Form
     }
 
     /// Whether writes can have left it: merging relies on more than decoding checks.
@@ -94,7 +95,7 @@ extension Object {
     /// what `other` shows: something of it is known here to be replaced.
     public func replaced(by other: Object, nowMs: UInt64) -> Object? {
         var result = self
-        _ = result.merge(other)
+        _ = result.mergeAtLevel4(other, nowMs: nil)
         let dots = other.entries.map(\.dot)
         for entry in result.entries where !dots.contains(entry.dot) {
             if let mark = entry.mark { result.covered.note(mark) }

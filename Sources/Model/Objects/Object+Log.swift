@@ -17,7 +17,7 @@ extension Object {
             return deadlineMs != nil || isExpired(nowMs: nowMs) ? .delete : nil
         }
         guard let table = shownTable, table.type == .hash, table.totals.expiringCount > 0,
-            table.index.count(upTo: nowMs) > 0
+            table.expiredCount(nowMs: nowMs) > 0
         else { return nil }
         // Every edit of a hash removes its expired fields.
         return .edit(.hash([]))

@@ -2,12 +2,37 @@ internal import MartletCausality
 internal import MartletEssentials
 
 extension Object {
-    /// Joins `other` into this object and says whether anything changed.
+    /// Merges `other` into this object, and returns whether anything changed.
     ///
-    /// The result depends on the set of events both sides know and on nothing else, so replicas
-    /// that have seen the same events hold the same bytes, in whatever order they came.
+    /// An entry survives if both sides hold it, or if the side without it has not seen its dot.
+    /// This is commutative, associative and idempotent, and reads no clock: replicas that have seen
+    /// the same events hold the same bytes, in whatever order they came.
     public mutating func merge(_ other: Object) -> Bool {
-        if collections != nil || other.collections != nil { return mergeCollections(other) }
+        guard hasFiniteTTL || other.hasFiniteTTL else { return join(other, resolvesSpans: true) }
+        if collections == nil, other.collections == nil, isReplaced(by: other) {
+            return exchange(&self, with: other) != other
+        }
+        let before = self
+        var other = other
+        resolveImplicitSpans()
+        other.resolveImplicitSpans()
+        _ = join(other, resolvesSpans: true)
+        omitImplicitSpans()
+        cacheLastLife()
+        return self != before
+    }
+
+    /// The merge, in which a head's TTL without a span also covers the other side's entries.
+    ///
+    /// - Parameter resolvesSpans: false if the TTL of a field does so too.
+    mutating func join(_ other: Object, resolvesSpans: Bool) -> Bool {
+        guard collections == nil, other.collections == nil else {
+            return joinCollections(other, resolvesSpans: resolvesSpans)
+        }
+        return joinHeads(other)
+    }
+
+    mutating func joinHeads(_ other: Object) -> Bool {
         if context.isEmpty {
             guard !other.context.isEmpty else { return false }
             self = other
@@ -16,7 +41,7 @@ extension Object {
         if context == other.context, hasSameParts(as: other) {
             return mergePayloads(of: other)
         }
-        // Nearly always: whoever has made the write had seen all that is here.
+        // The usual case: the writer had seen all that is here.
         if isReplaced(by: other) {
             self = other
             return true
@@ -52,8 +77,8 @@ extension Object {
         return self != before
     }
 
-    /// Whether `other` has seen all that is here and holds nothing of it: then it is what the join
-    /// comes to. False where there are increments, of which a part may be left.
+    /// Whether `other` has superseded every entry here, and so is the result. False if there are
+    /// increments, of which a part may be left.
     private func isReplaced(by other: Object) -> Bool {
         guard covered.isEmpty, other.covered.isEmpty, other.context.includes(context) else {
             return false
@@ -64,8 +89,7 @@ extension Object {
         return isReplaced
     }
 
-    /// Whether both hold the same dots and the same parts of them, expired or not. With equal
-    /// contexts they do, unless something was cut from one of them.
+    /// Whether both hold the same dots and the same parts of them, expired or not.
     private func hasSameParts(as other: Object) -> Bool {
         guard entries.count == other.entries.count else { return false }
         for index in entries.indices {
@@ -76,8 +100,8 @@ extension Object {
         return true
     }
 
-    /// Equal events: only payloads that one side has expired may differ, stamps that one side has
-    /// settled, lifts, and how exactly it is known what covers a counter.
+    /// Both hold the same events. Only what changes without an event can differ: dropped payloads,
+    /// corrected timestamps, lifts, spans and marks.
     private mutating func mergePayloads(of other: Object) -> Bool {
         var isChanged = false
         for index in entries.indices where index < other.entries.count {
@@ -86,6 +110,12 @@ extension Object {
             if theirs.stamp < mine.stamp || theirs.lift > mine.lift {
                 entries[index].stamp = min(mine.stamp, theirs.stamp)
                 entries[index].lift(asFarAs: theirs.lift)
+                isChanged = true
+            }
+            if mine.span != theirs.span, case let span = mine.span.widened(by: theirs.span),
+                span != mine.span
+            {
+                entries[index].span = span
                 isChanged = true
             }
             guard mine.content.hasExpired, theirs.content.isLive else { continue }
@@ -101,14 +131,14 @@ extension Object {
 
     /// What is left of an entry that the other side does not hold: the whole of it, or nothing.
     ///
-    /// - Parameter marks: takes in what goes of a counter.
+    /// - Parameter marks: gets the mark of a run that is removed.
     private static func join(
         _ entry: Entry, with other: Object, _ marks: inout [CounterMark]
     ) -> Entry? {
         if case .share(var share) = entry.content,
             let theirs = other.share(of: entry.dot.actor, start: share.start)
         {
-            // The same run at two moments: the later one says it all.
+            // Two states of one run: the later includes the earlier.
             guard theirs.dot < entry.dot else { return nil }
             share.isExpired = share.isExpired && theirs.share.isExpired
             var joined = entry
@@ -136,8 +166,7 @@ extension Object {
         joined.lift(asFarAs: right.lift)
         switch (left.content, right.content) {
         case (.none, _), (_, .none):
-            joined.content = .none
-            joined.isCausal = false
+            joined.dropContent()
         case (.expired, _): joined.adopt(contentOf: right)
         case (.share(let share), .share(let present)) where share.isExpired:
             joined.content = .share(present)
@@ -145,7 +174,8 @@ extension Object {
             (.share, .share), (.register, .expired), (.share, .expired):
             break
         }
-        if !left.hasDeadline || !right.hasDeadline { joined.deadline = .none }
+        joined.span = left.span.widened(by: right.span)
+        if !left.hasDeadline || !right.hasDeadline { joined.dropDeadline() }
         return joined
     }
 }

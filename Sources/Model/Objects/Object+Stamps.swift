@@ -9,7 +9,9 @@ extension Object {
     /// No dot changes, and every replica makes the same of it; where two have the same entry with
     /// different stamps, the earlier stays (`merge`).
     public mutating func settleStamps(past limit: Timestamp, to least: Timestamp) -> Bool {
-        var isChanged = false
+        guard latestStamp > limit else { return false }
+        // Corrected entries would otherwise fall into an earlier life.
+        if hasSpans || collections != nil { keepOnlyLastLife() }
         // Increments count only into values that are no later, so they must not fall behind those.
         let leastOfShares = entries.reduce(least) {
             $1.isRegister && $1.stamp <= limit ? max($0, $1.stamp) : $0
@@ -18,12 +20,10 @@ extension Object {
             let stamp = entries[index].stamp
             let settled = entries[index].share == nil ? least : leastOfShares
             entries[index].settle(at: stamp > limit ? settled : stamp)
-            isChanged = true
         }
         if let latest = collections?.latestStamp, latest > limit {
             collections?.mapStamps { $0.stamp > limit ? least : $0.stamp }
-            isChanged = true
         }
-        return isChanged
+        return true
     }
 }

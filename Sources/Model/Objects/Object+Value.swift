@@ -15,10 +15,9 @@ extension Object {
                 return deadline > nowMs ? StringView(bytes: bytes, deadlineMs: deadline) : nil
             }
         }
-        let deadlineMs = deadlineMs
-        if let deadlineMs, deadlineMs <= nowMs { return nil }
-        guard let bytes = winningBytes() else { return nil }
-        return StringView(bytes: bytes, deadlineMs: deadlineMs)
+        let life = life
+        guard !life.hasEnded(nowMs: nowMs), let bytes = winningBytes(in: life) else { return nil }
+        return StringView(bytes: bytes, deadlineMs: life.deadlineMs)
     }
 
     /// All concurrent values at `nowMs`, the winner first: what `DGET` answers.
@@ -28,18 +27,23 @@ extension Object {
     public func siblings(nowMs: UInt64) -> [[UInt8]] {
         guard !isExpired(nowMs: nowMs) else { return [] }
         if shownIndex != nil { return visible(nowMs: nowMs).map { [$0.bytes] } ?? [] }
-        let registers = entries.filter { $0.isRegister }.sorted { $0.wins(over: $1) }
-        if registers.isEmpty { return Increments(of: self).total.map { [$0] } ?? [] }
-        return registers.compactMap { entry in
+        let life = life
+        guard let winner, life.shows(winner.stamp) else {
+            return Increments(of: self, in: life).total.map { [$0] } ?? []
+        }
+        let registers = entries.filter { $0.isRegister && life.shows($0.stamp) }
+        return registers.sorted { $0.wins(over: $1) }.compactMap { entry in
             guard let register = entry.register, !isOverwritten(entry) else { return nil }
-            return Increments(of: self, since: entry).added(to: register)
+            return Increments(of: self, in: life, since: entry).added(to: register)
         }
     }
 
-    private func winningBytes() -> [UInt8]? {
-        guard let winner else { return Increments(of: self).total }
+    private func winningBytes(in life: Life) -> [UInt8]? {
+        guard let winner, life.shows(winner.stamp) else {
+            return Increments(of: self, in: life).total
+        }
         guard let register = winner.register else { return nil }
-        return Increments(of: self, since: winner).added(to: register)
+        return Increments(of: self, in: life, since: winner).added(to: register)
     }
 }
 
@@ -59,10 +63,11 @@ private struct Increments {
     private var isEmpty = true
 
     /// - Parameter register: what they count into; older ones do not.
-    init(of object: Object, since register: Entry? = nil) {
-        for entry in object.entries {
+    init(of object: Object, in life: Life, since register: Entry? = nil) {
+        for index in object.entries.indices {
+            let entry = object.entries[index]
             guard case .share(let share) = entry.content, !share.isExpired,
-                register?.counts(entry) ?? true
+                life.shows(entry.stamp), register?.counts(entry) ?? true
             else { continue }
             sum = sum.saturatingSum(object.uncovered(share, of: entry.dot))
             isEmpty = false

@@ -33,40 +33,23 @@ public struct Object: Sendable, Equatable {
     /// Nothing was ever written here, as far as this replica knows.
     public var isUnknown: Bool { context.isEmpty }
 
-    /// The register that a client sees, or saw until its deadline.
-    var winner: Entry? {
-        var winner: Entry?
+    /// The register that a client sees, or saw until its deadline, unless a later life hides it.
+    var winner: Entry? { winnerIndex.map { entries[$0] } }
+
+    var winnerIndex: Int? {
+        var best: Int?
         for index in entries.indices where entries[index].isRegister {
-            if winner.map({ entries[index].wins(over: $0) }) ?? true { winner = entries[index] }
+            if best.map({ entries[index].wins(over: entries[$0]) }) ?? true { best = index }
         }
-        return winner
+        return best
     }
 
-    /// When the key expires: nil for never. Without any deadline entry it is never, too.
-    ///
-    /// It is the winner's own deadline, or the longest of it and those that came later. What is
-    /// older than the winner has no say: it was there when the winner replaced it, or would have
-    /// been, had its coordinator heard of it.
+    /// When the key expires: the longest TTL of its last life. Nil for never.
     public var deadlineMs: UInt64? {
-        if collections != nil, shownIndex != nil { return collectionDeadlineMs }
-        var hasAny = false
-        entries.forEach { if case .at = $0.deadline { hasAny = true } }
-        guard hasAny else { return nil }
-        let winner = entries.count > 1 ? winner : nil
-        var latest: UInt64?
-        var hasNever = false
-        entries.forEach { entry in
-            if let winner, entry.isRegister ? winner.wins(over: entry) : winner.isLater(than: entry)
-            {
-                return
-            }
-            switch entry.deadline {
-            case .none: break
-            case .never: hasNever = true
-            case .at(let deadline): latest = max(latest ?? 0, deadline)
-            }
+        if entries.count == 1, collections == nil, entries[0].isRegister {
+            return entries[0].deadlineMs
         }
-        return hasNever ? nil : latest
+        return life.deadlineMs
     }
 
     public func isExpired(nowMs: UInt64) -> Bool {
@@ -77,8 +60,12 @@ public struct Object: Sendable, Equatable {
     /// Whether contents are there, which a client may or may not see any more.
     public var hasValue: Bool {
         if let collections, shownIndex != nil { return !collections.isExpired }
+        let life = entries.count > 1 ? life : .unlimited
         // By index: walking the list copies its entries.
-        for index in entries.indices where entries[index].content.isLive { return true }
+        for index in entries.indices
+        where entries[index].content.isLive && life.shows(entries[index].stamp) {
+            return true
+        }
         return false
     }
 
@@ -107,13 +94,11 @@ public struct Object: Sendable, Equatable {
         return latest
     }
 
-    /// A 64-bit fingerprint: objects with equal ones are equal. It is what reads compare.
+    /// A 64-bit digest of the state, which reads compare.
     ///
-    /// Equal contexts mean equal events only as long as nothing was cut from them: of two replicas
-    /// one may know a value as replaced and have cut the event that did it, and the other not. So
-    /// what is there counts: the dots, which of their parts, expired or not, their stamps, which
-    /// one side may have settled, and lifts; what is in them follows from the dots. And so does how
-    /// far counters are covered, which a client's context of an older format does not tell exactly.
+    /// Contexts can be pruned, so equal contexts do not prove equal entries. It therefore covers
+    /// all that two copies of one event can differ in: which parts are left, whether the payload
+    /// was dropped, the timestamp, the lift and the span. The payload follows from the dot.
     public var fingerprint: UInt64 { fingerprint(of: 7, seed: context.fingerprint) }
 
     /// The same without telling whether a payload was dropped at its deadline: each replica does so
@@ -124,7 +109,8 @@ public struct Object: Sendable, Equatable {
     /// fields are removed or actors are retired. It visits the expired fields.
     public func valueFingerprint(nowMs: UInt64) -> UInt64 {
         var live = self
-        if let tables = collections?.tables, expiredFieldCount(nowMs: nowMs) > 0 {
+        // Removing an expired field can leave marks.
+        if let tables = collections?.tables, hasMarks || expiredFieldCount(nowMs: nowMs) > 0 {
             live.collections?.tables = tables.map { $0.live(nowMs: nowMs) }
         }
         // A mark affects only the increments of its own actor.
@@ -138,7 +124,7 @@ public struct Object: Sendable, Equatable {
         entries.forEach { entry in
             let salt =
                 UInt64(entry.parts & parts) &+ entry.stamp.rawValue &* 8 &+ entry.lift &* 61
-            hash = hash &* 31 &+ entry.dot.fingerprint(salt: salt)
+            hash = hash &* 31 &+ entry.dot.fingerprint(salt: salt &+ entry.span.fingerprint)
         }
         for mark in covered {
             let dot = Dot(actor: mark.actor, counter: mark.counter)
@@ -179,6 +165,7 @@ public struct Object: Sendable, Equatable {
             collections?.isExpired = false
         }
         entries.removeAll { $0.stamp <= stamp }
+        if collections != nil { cacheLastLife() }
     }
 
     /// Leaves out entries from up to `untilMs` that `known` does not contain, as if they had never

@@ -1,25 +1,34 @@
 public import MartletCausality
 public import MartletEssentials
 
-/// A plain overwrite as its coordinator has made it: what a replica must not hold beside it.
+/// A `SET` or `DEL` that its coordinator has made without reading the other replicas first.
 ///
-/// A plain `SET` or `DEL` replaces all that its coordinator knows of the key. Where that is less
-/// than what was acknowledged before, the rest would beat it by a greater stamp, be added to it, or
-/// outlive its deadline, for good. The replicas see it and tell; before it answers, its coordinator
-/// lifts the write above the registers among that (`Object.lift`), and removes the rest by one more
-/// event. The write itself is not made again: it may have been seen, and been overwritten, by then.
+/// **The guarantee.** With w > n/2, an acknowledged overwrite supersedes every write that was
+/// acknowledged before it began, whatever the clocks say.
 ///
-/// - What was written by somebody who had seen the write must stay. Nobody whose event lies at a
-///   replica that had not heard of the write has; at others it is told from what is there.
-/// - Concurrent overwrites must not remove each other: of several, each could take away what the
-///   next one stays for, until none is left. So they only rise. A deletion leaves nothing that
-///   could: it takes every register.
+/// **The problem.** The write supersedes only what its coordinator has seen. An earlier write that
+/// the coordinator has missed is concurrent with it as far as dots tell. It could win by its
+/// timestamp, be added to the new value, or expire it.
+///
+/// **The second round.** Any two majorities share a replica, so one that acknowledges the overwrite
+/// has that earlier write. Each replica reports what is left beside the overwrite (`rest`). Before
+/// it replies, the coordinator *lifts* the overwrite above the registers among that, and removes
+/// the other entries by a second event. It never repeats the write itself, which a client may
+/// have read and overwritten by then.
+///
+/// Two rules keep the second round from removing a later write:
+///
+/// 1. A write that has seen the overwrite must stay. A replica that did not know the overwrite
+///    cannot hold such a write, since its context would include the overwrite's dot. At any other
+///    replica, `rest` spares whatever may be one.
+/// 2. Concurrent `SET`s must not remove each other, or no value might be left. So a register is
+///    only outranked, never removed. Only a `DEL`, which has no value to lift, removes registers.
 public struct Overwrite: Sendable {
     /// The write event itself.
     public let dot: Dot
-    /// What its coordinator had seen, and the event.
+    /// The coordinator's context after the write.
     private let context: CausalContext
-    /// What it has left; nil after a deletion.
+    /// The register that it has written; nil for a deletion.
     private let entry: Entry?
     private let leavesCells: Bool
     /// Whether there is a value that can be lifted.
@@ -32,16 +41,16 @@ public struct Overwrite: Sendable {
         self.dot = dot
         context = written.context
         entry = written.entries.first { $0.dot == dot }
-        leavesCells = written.cellCount > 0
+        leavesCells = written.shownIndex != nil
     }
 
-    /// What a replica holds that has to go.
+    /// What a replica holds beside the overwrite, and may be older.
     public struct Rest: Sendable {
-        /// Registers among it. Whoever writes blindly may have read the overwrite elsewhere and
-        /// have come to a replica before it: so these count only where enough replicas held them.
+        /// A blind write may have been sent after a client read the overwrite elsewhere, and have
+        /// overtaken it. So a register counts only if enough replicas held it first.
         public var registers: [Dot] = []
         /// Increments, deadlines and each actor's latest element write, which stands for its
-        /// earlier ones: whoever makes one has asked a quorum.
+        /// earlier ones. These writes read a quorum, so a later one would have seen the overwrite.
         public var others: [Dot] = []
         public var marks: [CounterMark] = []
         /// The overwrite's dot, if a majority held `registers` before it, so that no quorum read
@@ -52,10 +61,8 @@ public struct Overwrite: Sendable {
 
         public var isEmpty: Bool { registers.isEmpty && others.isEmpty }
 
-        /// Lets registers stay that lose against one which stays, in the coordinator's copy as it
-        /// is by now. It has gone on since the deletion, and what it has written then may be what
-        /// somebody else removes: of two at once each would take away what was written behind the
-        /// other.
+        /// Spares the registers that lose against one which stays in the coordinator's copy.
+        /// Two concurrent deletions could otherwise each remove the `SET` that followed the other.
         public mutating func spareLosers(in object: Object) {
             let staying = object.entries.filter { entry in
                 entry.isRegister && !registers.contains(entry.dot)
@@ -68,14 +75,14 @@ public struct Overwrite: Sendable {
             }
         }
 
-        /// What a removal of all that has seen.
+        /// The context of the event that removes it.
         public var sighting: Sighting {
             var context = CausalContext()
             for dot in registers + others { context.insert(dot) }
             return Sighting(context, marks: marks)
         }
 
-        /// Takes in what another replica has reported.
+        /// Adds a mark from another replica's report.
         public mutating func note(_ mark: CounterMark) { marks.note(mark) }
     }
 
@@ -96,34 +103,38 @@ public struct Overwrite: Sendable {
         return object
     }
 
-    /// What has to go of `merged`, a replica's copy with the overwrite merged into it.
+    /// What is left beside the overwrite in `merged`, a replica's copy that includes it.
     ///
-    /// - Parameter wasKnown: the replica had heard of the overwrite before, so that something of
-    ///   what it holds may have been written by somebody who had seen it.
+    /// - Parameter wasKnown: whether the replica knew the overwrite before. Some of its entries may
+    ///   then have been written after it.
     public func rest(in merged: Object, wasKnown: Bool) -> Rest {
         var rest = Rest()
-        // Whoever has overwritten it has seen it, and removes what is left.
+        // A later overwrite has superseded it, and has a second round of its own.
         let own = merged.entries.first { $0.dot == dot }
         guard !wasKnown || own != nil else { return rest }
         for other in merged.entries where !context.contains(other.dot) {
             if other.isRegister {
-                // One who had seen the overwrite would have replaced it.
+                // A register that had seen the overwrite would have superseded it.
                 guard let entry else {
                     rest.registers.append(other.dot)
                     continue
                 }
                 if other.wins(over: own ?? entry) { rest.registers.append(other.dot) }
             } else if other.hasContent {
+                // An increment that had seen the overwrite has a later timestamp.
                 if wasKnown, let entry, other.isLater(than: entry) { continue }
                 rest.others.append(other.dot)
                 if let mark = other.mark { rest.marks.note(mark) }
             } else if !wasKnown || own?.hasDeadline ?? false {
+                // A TTL that had seen the overwrite would have superseded the overwrite's own.
                 rest.others.append(other.dot)
             }
         }
         // An element write that had seen the overwrite would have superseded its value.
         var latest: [Dot] = []
-        merged.collections?.forEachEvent { event in
+        var collections = merged.collections
+        collections?.tables.removeAll { $0.typeEntries.isEmpty && $0.elementCount == 0 }
+        collections?.forEachEvent { event in
             guard !context.contains(event.dot) else { return }
             if let index = latest.firstIndex(where: { $0.actor == event.dot.actor }) {
                 latest[index] = max(latest[index], event.dot)
@@ -144,17 +155,16 @@ extension Object {
         }
     }
 
-    /// Whether it has entries that somebody who had seen `context` did not know of: only then can
-    /// an overwrite with that context leave anything beside it here.
+    /// Whether it has entries outside `context`. Only then can an overwrite with that context leave
+    /// anything beside it.
     public func holdsMore(than context: CausalContext) -> Bool {
         entries.indices.contains { !context.contains(entries[$0].dot) }
             || collections != nil && !context.includes(self.context)
                 && collections?.containsEvent { !context.contains($0.dot) } ?? false
     }
 
-    /// Lifts what a client sees beside the registers `earlier` above them, and says whether there
-    /// was anything: the value of an overwrite which they came before, or of one that has replaced
-    /// it since.
+    /// Lifts the best other register above the registers `earlier`, and returns whether there is
+    /// one. It is the overwrite's, or that of a write which has superseded it.
     ///
     /// - Parameter unseen: see `Overwrite.Rest.unseen`. That write, or its coordinator's next, is
     ///   lifted in preference: another value may have been shown and replaced already.

@@ -3,7 +3,7 @@ import MartletEssentials
 import MartletObjects
 import Testing
 
-/// A deadline that has passed, and increments that had not seen it.
+/// A deadline that has passed, and increments that had not seen it, below feature level 5.
 @Suite struct ObjectExpiryTests {
     private static let nowMs: UInt64 = 1000
 
@@ -21,15 +21,15 @@ import Testing
 
     private func merged(_ left: Object, _ right: Object, at ms: UInt64 = nowMs) -> Object {
         var (one, other) = (left, right)
-        _ = one.merge(right, nowMs: ms)
-        _ = other.merge(left, nowMs: ms)
+        _ = one.mergeAtLevel4(right, nowMs: ms)
+        _ = other.mergeAtLevel4(left, nowMs: ms)
         #expect(one == other)
         return one
     }
 
     private func plainlyMerged(_ left: Object, _ right: Object) -> Object {
         var result = left
-        _ = result.merge(right)
+        _ = result.mergeAtLevel4(right, nowMs: nil)
         result.expire(nowMs: Self.nowMs)
         return result
     }

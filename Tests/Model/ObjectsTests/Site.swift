@@ -7,8 +7,11 @@ struct Site {
     var object = Object()
     var actor: Actor
     var nowMs: UInt64
+    /// Nil for level 4.
+    var rules: WriteRules?
 
-    init(_ node: Int, nowMs: UInt64 = 1_000) {
+    init(_ node: Int, nowMs: UInt64 = 1_000, rules: WriteRules? = nil) {
+        self.rules = rules
         actor = Actor(node: NodeNumber(rawValue: UInt16(node)), epochMs: 7)
         self.nowMs = nowMs
     }
@@ -38,7 +41,7 @@ struct Site {
     mutating func write(_ mutation: Mutation) {
         let next = Timestamp(rawValue: object.latestStamp.rawValue + 1)
         let stamp = max(Timestamp(wallMs: nowMs), next)
-        object.write(mutation, dot: nextDot, stamp: stamp, nowMs: nowMs)
+        object.write(mutation, dot: nextDot, stamp: stamp, nowMs: nowMs, rules: rules ?? .level4)
     }
 
     mutating func add(_ members: String...) {
@@ -61,7 +64,8 @@ struct Site {
     mutating func push(_ values: String...) { list(.pushLast(values.map(Self.bytes))) }
 
     mutating func take(_ other: Site) throws {
-        _ = object.merge(try Object(decoding: other.object.encoded()), nowMs: nowMs)
+        let sent = try Object(decoding: other.object.encoded())
+        _ = rules == nil ? object.mergeAtLevel4(sent, nowMs: nowMs) : object.merge(sent)
     }
 
     mutating func sync(_ other: inout Site) throws {

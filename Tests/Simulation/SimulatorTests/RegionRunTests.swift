@@ -38,6 +38,11 @@ import Testing
         }
     }
 
+    /// In this run a joining replica is unverified, and a majority needs it.
+    @Test func `a replica that refuses every proposal does not make its coordinator spin`() throws {
+        #expect(try SimulationResult(Plan(seed: 9_000_232, RunSpec(.regions))).findings == [])
+    }
+
     @Test func `comparisons between regions end beside a hot key`() throws {
         try check { $0.regions?.hasHotKey == true && $0.movesPartitions }
     }

@@ -8,8 +8,9 @@ public struct KeyEvent: Sendable, Equatable {
 
     public static let expired = KeyEvent("expired", .expired)
     public static let evicted = KeyEvent("evicted", .evicted)
+    public static let fieldsExpired = KeyEvent("hexpired", .hash)
     private static let new = KeyEvent("new", .new)
-    private static let deleted = KeyEvent("del", .generic)
+    public static let deleted = KeyEvent("del", .generic)
     private static let expire = KeyEvent("expire", .generic)
 
     private init(_ name: String, _ eventClass: KeyEventClasses) {

@@ -210,7 +210,7 @@ enum StringCommands {
             return Outcome(old ?? .ok, options.isBlind || input.exists ? .delete : nil)
         }
         if case .ifAbsent = options.condition {
-            return Outcome(old ?? .ok, .create(value, deadline: change))
+            return Outcome(old ?? .ok, .assign(value, deadline: change, ifAbsent: true))
         }
         return Outcome(old ?? .ok, .assign(value, deadline: change))
     }
@@ -292,7 +292,7 @@ enum StringCommands {
         ) { input throws(CommandFailure) in
             try input.checkSize(value.count)
             guard !input.exists else { return Outcome(.integer(0)) }
-            return Outcome(.integer(1), .create(value, deadline: .remove))
+            return Outcome(.integer(1), .assign(value, deadline: .remove, ifAbsent: true))
         }
     }
 }

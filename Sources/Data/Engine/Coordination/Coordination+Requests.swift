@@ -154,8 +154,9 @@ extension Coordination {
         case .check(let link, let id, let fingerprint, let sinceNs):
             // Such a check names the time of an expiry, which a write in the log may have averted.
             if BackgroundRequestKind(of: id) == .expiry,
+                case let key = store.withEntry(handle, { $0.key }),
                 logs.hasUnappliedWrite(
-                    of: store.withEntry(handle) { $0.key }, beforeMs: fingerprint)
+                    of: key, beforeMs: KeyExpiry(of: key, word: fingerprint).atMs)
             {
                 return context.refuse(id, .overloaded, link)
             }
@@ -201,6 +202,11 @@ extension Coordination {
             let id = lock.owner.round
             guard let link = lock.owner.link, let check = lock.check else {
                 notices.post(.ownLockGranted(round: id), &context)
+                continue
+            }
+            // It would refuse the proposal. A joining replica's check does not show that.
+            if lock.isOfMajority, context.routing.allReplicas(of: key).isUnverified {
+                context.refuse(id, .unreadable, link)
                 continue
             }
             // A load is never given up early: the response tells the peer that the disk works.

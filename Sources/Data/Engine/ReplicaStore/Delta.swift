@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletObjects
 
 /// A command's change to an object.
@@ -17,8 +18,9 @@ enum ObjectMutation {
 
 extension ObjectMutation {
     /// Whether replicas must report the siblings that it leaves.
-    var isOverwrite: Bool {
-        if case .plain(let plain) = self { plain.isOverwrite } else { false }
+    func isOverwrite(at level: FeatureLevel) -> Bool {
+        guard case .plain(let plain) = self else { return false }
+        return level >= .lives ? plain.isOverwrite : plain.isOverwriteAtLevel4
     }
 }
 

@@ -7,20 +7,20 @@ internal import MartletPlacement
 
 /// What the store's injected bugs do to an object. A server contains none of it.
 extension Object {
-    /// `merge(_:nowMs:)`, unless a bug is injected.
+    /// `ShardContext.merge`, unless a bug is injected.
     @inline(__always)
-    mutating func mergeReplica(_ other: Object, nowMs: UInt64) -> Bool {
+    mutating func mergeReplica(_ other: Object, _ context: borrowing ShardContext) -> Bool {
         if injected(.overwritesInsteadOfMerging) { return exchange(&self, with: other) != other }
-        if injected(.mergeDropsConcurrentAdds) { return replaceElements(with: other, nowMs: nowMs) }
+        if injected(.mergeDropsConcurrentAdds) { return replaceElements(with: other, context) }
         if injected(.removalBeatsUnseenAdd), other.isUnseenRemoval(of: self) { dropAllEntries() }
-        if injected(.expiresUnseenIncrements) { return merge(other) }
         if injected(.lastWriterWins) { return keepLatest(with: other) }
-        return merge(other, nowMs: nowMs)
+        return context.merge(other, into: &self)
     }
 
-    private mutating func replaceElements(with other: Object, nowMs: UInt64) -> Bool {
-        guard other.needsCollections, other.hasValue, let result = replaced(by: other, nowMs: nowMs)
-        else { return merge(other, nowMs: nowMs) }
+    private mutating func replaceElements(with other: Object, _ context: ShardContext) -> Bool {
+        guard other.needsCollections, other.hasValue,
+            let result = replaced(by: other, nowMs: context.expiredMs)
+        else { return context.merge(other, into: &self) }
         return exchange(&self, with: result) != result
     }
 

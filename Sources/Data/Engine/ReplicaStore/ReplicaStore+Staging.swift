@@ -1,5 +1,7 @@
+internal import MartletAntiEntropy
 internal import MartletCausality
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletRecords
 
@@ -13,12 +15,21 @@ struct StagedObject: Sendable {
     /// This node's last dot in it; nil without writes.
     fileprivate(set) var lastDot: Dot?
     let isBaseSpilled: Bool
+    /// What the cache entry had stored then.
+    fileprivate let baseDigest: KeyMark
     /// The time that its writes have seen.
     fileprivate var writtenMs = UInt64.max
     /// The record of all its writes, if a worker has made the last one.
     fileprivate var record: [UInt8]?
     /// Whether it is on pages that a worker has made, and so shares none with the base.
     fileprivate var isRewritten = false
+
+    @inline(__always)
+    fileprivate init(_ object: Object, of cached: inout CacheEntry) {
+        (base, entry) = (object, CacheEntry(key: cached.key, object: object))
+        (isBaseSpilled, baseDigest) = (cached.spill != nil, cached.digest)
+        entry.usedSeconds = cached.usedSeconds
+    }
 
     var isCorrupt: Bool { base.isCorrupt || entry.object.isCorrupt }
 
@@ -35,12 +46,10 @@ struct StagedObject: Sendable {
 extension ReplicaStore {
     /// Reserves the key's next dots, until `endStaging`.
     mutating func beginStaging(_ handle: CacheHandle) -> StagedObject {
-        let (key, object, isSpilled) = withEntry(handle) { ($0.key, $0.object, $0.spill != nil) }
-        invariant(!stagedKeys.contains(key), "two transactions stage one key")
-        stagedKeys.insert(true, for: key)
-        var entry = CacheEntry(key: key, object: object)
-        entry.usedSeconds = withEntry(handle) { $0.usedSeconds }
-        return StagedObject(base: object, entry: entry, isBaseSpilled: isSpilled)
+        let staged = withEntry(handle) { StagedObject($0.object, of: &$0) }
+        invariant(!stagedKeys.contains(staged.entry.key), "two transactions stage one key")
+        stagedKeys.insert(true, for: staged.entry.key)
+        return staged
     }
 
     /// False once this node has written the key itself, which only a failure allows. The staged
@@ -70,7 +79,8 @@ extension ReplicaStore {
         if mayRetire, case .edit = mutation {
             retirement.apply(to: &staged.entry.object, of: staged.entry.key, &context)
         }
-        staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
+        let rules = rules(for: mutation, of: staged.entry.key, isLocked: true, &context)
+        staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs, rules: rules)
     }
 
     /// Returns a function that makes a write on `staged` off the loop, under the dot that the key's
@@ -81,10 +91,12 @@ extension ReplicaStore {
         let last = staged.entry.object.latestDot(of: context.settings.node)
         let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
+        let rules = rules(for: .delete, of: staged.entry.key, isLocked: true, &context)
         return { [settings = context.settings] mutation, result in
             var staged = staged
             staged.record = nil
-            staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: result.nowMs)
+            staged.entry.object.write(
+                mutation, dot: dot, stamp: stamp, nowMs: result.nowMs, rules: rules)
             guard let record = Self.record(of: staged) else { return }
             (result.event, result.record) = ((dot, stamp), record)
             result.rewrite(staged.entry.object, for: record, into: pages, settings)
@@ -115,7 +127,10 @@ extension ReplicaStore {
     mutating func canCommit(
         _ staged: StagedObject, to handle: CacheHandle, _ context: inout ShardContext
     ) -> Bool {
-        cache.look(handle) { !$0.isWatched && $0.object.fingerprint == staged.base.fingerprint }
+        cache.look(handle) {
+            !$0.isWatched && $0.digest == staged.baseDigest
+                && $0.object.context == staged.base.context
+        }
             && !staged.isCorrupt && !isCorrupt(handle)
             && staged.entry.object.context.actorCount <= context.settings.contextActorsMax
             && context.clock.accepts(staged.entry.object.latestStamp, context.now)
@@ -191,10 +206,9 @@ extension ReplicaStore {
     mutating func privateCopy(of handle: CacheHandle, as object: Object?) -> StagedObject {
         withEntry(handle) { cached in
             let object = object.map { cached.spill?.paged?.rebased($0) ?? $0 }
-            var entry = CacheEntry(key: cached.key, object: object ?? cached.object)
-            (entry.usedSeconds, entry.size) = (cached.usedSeconds, cached.size)
-            return StagedObject(
-                base: entry.object, entry: entry, isBaseSpilled: cached.spill != nil)
+            var staged = StagedObject(object ?? cached.object, of: &cached)
+            staged.entry.size = cached.size
+            return staged
         }
     }
 }
@@ -209,10 +223,13 @@ extension StagedObject {
             entry.object.advanceLog(to: counter),
             context.clock.nextStamp(after: latest, context.now)
         )
+        let rules: WriteRules =
+            context.routing.featureLevel >= .lives ? .level5(mayRace: false) : .level4
         switch mutation {
-        case .plain(let plain): entry.object.write(plain, dot: dot, stamp: stamp, nowMs: nowMs)
+        case .plain(let plain):
+            entry.object.write(plain, dot: dot, stamp: stamp, nowMs: nowMs, rules: rules)
         case .dynamo(let value, let seen):
-            entry.object.write(value, seen: seen, dot: dot, stamp: stamp)
+            entry.object.write(value, seen: seen, dot: dot, stamp: stamp, rules: rules)
         case .probe: entry.object.note(dot)
         case .imported: fatalError("a linearizable key imports no dots")
         }

@@ -154,13 +154,16 @@ struct ReplicaStore: Sendable {
             if mayRetire, case let key = cache[handle].key {
                 retirement.apply(to: &cache[handle].object, of: key, &context)
             }
-            cache[handle].object.write(plain, dot: dot, stamp: stamp, nowMs: context.ttlClockMs)
+            let rules = rules(for: plain, of: cache[handle].key, isLocked: false, &context)
+            cache[handle].object.write(
+                plain, dot: dot, stamp: stamp, nowMs: context.ttlClockMs, rules: rules)
         case .dynamo(let value, let seen):
             dot = nextDot(handle: handle, seen: seen.context, &context)
             var covered = seen
             if injected(.putIgnoresContext) { covered = Sighting() }
             if injected(.putCoversUnseen) { covered = cache[handle].object.sighting }
-            cache[handle].object.write(value, seen: covered, dot: dot, stamp: stamp)
+            let rules = rules(for: .delete, of: cache[handle].key, isLocked: false, &context)
+            cache[handle].object.write(value, seen: covered, dot: dot, stamp: stamp, rules: rules)
             if cache[handle].object.entries.count > 1 { context.counters.siblingsMade += 1 }
         case .probe:
             change = .event
@@ -169,7 +172,7 @@ struct ReplicaStore: Sendable {
         case .imported(let object):
             // The new dot moves this node past imported actors with its node number.
             dot = nextDot(handle: handle, seen: object.context, &context)
-            _ = cache[handle].object.merge(object)
+            _ = context.merge(object, into: &cache[handle].object)
             cache[handle].object.note(dot)
         }
         if injected(.tombstoneDropsContext) { cache[handle].object.forgetIfDeleted() }
@@ -186,6 +189,20 @@ struct ReplicaStore: Sendable {
         }
         context.work.noteStored(bytes: record.count)
         return (whole ?? record, dot)
+    }
+
+    /// - Parameter isLocked: see `ShardContext.mayRace`.
+    @inline(__always)
+    func rules(
+        for mutation: Mutation, of key: @autoclosure () -> ObjectKey, isLocked: Bool,
+        _ context: inout ShardContext
+    ) -> WriteRules {
+        guard context.routing.featureLevel >= .lives else { return .level4 }
+        // A plain `SET` leaves nothing.
+        if case .assign(_, _, ifAbsent: false) = mutation { return .level5(mayRace: false) }
+        let key = key()
+        let mayRace = context.mayRace(on: key, isLocked: isLocked)
+        return .level5(mayRace: mayRace, stableMs: retirement.stableMs(of: key, context.routing))
     }
 
     @inline(never)
@@ -252,12 +269,14 @@ struct ReplicaStore: Sendable {
         var (before, after) = cache.look(handle) { $0.noteLifetime() }
         if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
         if injected(.countsMissMerges), given != nil { after = before }
+        if context.feed.isOn, after != before || withObject(handle, { $0.hasFieldTTLs }) {
+            setExpiryTimer(of: handle, &context)
+        }
         if after != before {
             // The first change after an expiry counts it.
             if case .until(let deadlineMs) = before, deadlineMs <= context.ttlClockMs {
                 context.counters.expirations += 1
             }
-            if context.feed.isOn { setExpiryTimer(of: handle, &context) }
             vnodes.note(
                 cache[handle].key, context.routing.partitioning, from: before, to: after,
                 nowMs: context.now.wallMs, trees.whole)
@@ -402,7 +421,7 @@ struct ReplicaStore: Sendable {
         cache.look(handle) { siblings.note(incoming, into: $0.object, at: $0.key.position) }
         let expiring = context.feed.isOn ? expiringCopy(handle, &context) : nil
         let before = cache.look(handle) { incoming.isPaged || $0.spill != nil ? $0.object : nil }
-        let isChanged = cache[handle].object.mergeReplica(incoming, nowMs: context.expiredMs)
+        let isChanged = cache[handle].object.mergeReplica(incoming, context)
         if let before, !isChanged || before.isCorrupt || incoming.isCorrupt {
             // An equal result may be on other pages.
             cache[handle].object = before
@@ -489,6 +508,16 @@ struct ReplicaStore: Sendable {
         let actor = remove(handle: handle, &context)
         if injected(.purgeReusesActors) { return }
         dots.notePurged(ownEpochMs: actor)
+    }
+
+    /// The same, unless a deletion has left a TTL. Only that is dropped then, on all replicas
+    /// before a later round can purge the rest.
+    mutating func purgeOrDropTTL(handle: CacheHandle, _ context: inout ShardContext) {
+        guard context.routing.featureLevel >= .lives,
+            withObject(handle, { [nowMs = context.expiredMs] in $0.hasLeftoverTTL(nowMs: nowMs) })
+        else { return purge(handle: handle, &context) }
+        cache[handle].object.dropLeftovers()
+        store(handle: handle, &context)
     }
 
     /// Deletes the record in `handle`, and returns the latest epoch of this node that it had.
@@ -586,7 +615,7 @@ struct ReplicaStore: Sendable {
             cache[handle].object = object
         } else {
             snapshotBeforeChange(handle)
-            _ = cache[handle].object.merge(object, nowMs: context.expiredMs)
+            _ = context.merge(object, into: &cache[handle].object)
         }
         pin(handle)
         cache.resize(handle, writtenBatch: written)
@@ -597,8 +626,13 @@ struct ReplicaStore: Sendable {
 
     mutating func expire(handle: CacheHandle, _ context: inout ShardContext) {
         let nowMs = context.expiredMs
-        // It has not expired, or its payload is gone already.
-        guard cache[handle].object.wantsExpiry(nowMs: nowMs) else { return }
+        guard cache[handle].object.wantsExpiry(nowMs: nowMs) else {
+            // It has not expired, or its payload is gone already.
+            if context.feed.isOn, withObject(handle, { $0.hasFieldTTLs && $0.hasValue }) {
+                noticeExpiry(of: handle, &context)
+            }
+            return
+        }
         guard !cache[handle].isFallback else { return cache[handle].object.expire(nowMs: nowMs) }
         if context.feed.isOn { noticeExpiry(of: handle, &context) }
         guard context.clock.isShared else { return }

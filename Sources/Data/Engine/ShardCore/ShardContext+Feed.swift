@@ -26,9 +26,13 @@ extension ShardContext {
     /// A client may cache a value that is about to expire. The home's invalidation can come before
     /// this read, if its clock is ahead, so this node sends another by its own clock.
     @inline(never)
-    mutating func noteRead(of key: ObjectKey, lasting lifetime: Lifetime) {
+    mutating func noteRead(of key: ObjectKey, _ object: Object) {
         if injected(.trustsHomeClock) { return }
-        guard case .until(let atMs) = lifetime, atMs <= now.wallMs + Self.clockLagMsMax,
+        // The home may have no timer for it, and the sweeper does not look for fields.
+        if let atMs = object.fieldExpiries(aroundMs: ttlClockMs).next {
+            readsBeforeExpiry.add(key, deadlineMs: atMs)
+        }
+        guard case .until(let atMs) = object.lifetime, atMs <= now.wallMs + Self.clockLagMsMax,
             atMs < now.wallMs || home(of: key) != routing.node
         else { return }
         readsBeforeExpiry.add(key, deadlineMs: atMs)

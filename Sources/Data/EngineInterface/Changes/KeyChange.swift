@@ -39,7 +39,9 @@ public struct FeedInterest: Sendable, Equatable {
         FeedInterest(events: events.union(other.events), tracks: tracks || other.tracks)
     }
 
-    package var wantsExpiry: Bool { tracks || events.contains(.expired) }
+    package var wantsExpiry: Bool {
+        tracks || !events.isDisjoint(with: [.expired, .hash, .generic])
+    }
 
     package func wanted(_ all: [KeyEvent]) -> [KeyEvent] {
         all.filter { events.contains($0.eventClass) }

@@ -7,11 +7,14 @@ internal import MartletEssentials
 //     varint   number of entries << 1
 //       …      event                                          } per entry,
 //       u8     kind: 0 assignment, 1 increment, 2 TTL,        } ascending by dot and kind;
-//              3 assignment with marks                        } 3 sorts as 0
+//              3 assignment with marks, 4 removal,            } 3 sorts as 0, and 5 as 2
+//              5 TTL with a span (both from feature level 5)  }
 //       …      kind 0: payload
 //              kind 1: payload, run, u64 basis                  (hashes and sorted sets)
 //              kind 2: varint ms since 1970 or 0, u64 subject   (hashes)
 //              kind 3: payload, varint count, each dot and run  (hashes and sorted sets)
+//              kind 4: varint count, each dot and run           (hashes and sorted sets)
+//              kind 5: as kind 2, and a span (Object+Coding)    (hashes)
 //
 //     dot      u64 actor, varint counter
 //     event    dot, u64 timestamp
@@ -99,12 +102,14 @@ struct PlainCell {
 }
 
 extension CellEntry {
-    private static let kindWithMarks: UInt8 = 3
+    private static let (kindWithMarks, kindWithSpan): (UInt8, UInt8) = (3, 5)
 
     fileprivate func encode(_ type: CollectionType, into output: inout [UInt8]) {
-        WriteEvent(dot: dot, stamp: stamp).encode(into: &output)
-        output.append(marks.isEmpty ? kind : Self.kindWithMarks)
-        if !isExpiry {
+        event.encode(into: &output)
+        output.append(
+            isValue && !marks.isEmpty
+                ? Self.kindWithMarks : span.isImplicit ? kind : Self.kindWithSpan)
+        if isContent {
             if type == .hash || type == .set { output.appendVarint(order) }
             if type == .sortedSet {
                 output.appendLittleEndian(score.bitPattern)
@@ -113,7 +118,7 @@ extension CellEntry {
             }
         }
         switch role {
-        case .value(let marks):
+        case .value(let marks), .removal(let marks):
             if !marks.isEmpty { output.appendVarint(UInt64(marks.count)) }
             for mark in marks {
                 output.appendLittleEndian(mark.dot.actor.rawValue)
@@ -123,9 +128,10 @@ extension CellEntry {
         case .increment(let run, let basis):
             run.encode(type, into: &output)
             output.appendLittleEndian(basis)
-        case .expiry(let deadlineMs, let subject):
+        case .expiry(let deadlineMs, let subject, let span):
             output.appendVarint(deadlineMs ?? 0)
             output.appendLittleEndian(subject)
+            if !span.isImplicit { span.encode(of: stamp, deadlineMs: deadlineMs, into: &output) }
         }
     }
 
@@ -142,26 +148,35 @@ extension CellEntry {
             try readPayload(type, from: &reader)
             let run = try Run(type, from: &reader, upTo: dot)
             role = .increment(run, basis: try reader.readLittleEndian())
-        case 2 where type == .hash:
+        case 2 where type == .hash, Self.kindWithSpan where type == .hash:
             let deadlineMs = try reader.readVarint()
             guard deadlineMs <= UInt64(Int64.max) else { throw .invalid("TTL of a field") }
             let subject: UInt64 = try reader.readLittleEndian()
-            role = .expiry(deadlineMs: deadlineMs == 0 ? nil : deadlineMs, subject: subject)
+            let ms = deadlineMs == 0 ? nil : deadlineMs
+            let span = kind == 2 ? .implicit : try TTLSpan(of: stamp, deadlineMs: ms, from: &reader)
+            role = .expiry(deadlineMs: ms, subject: subject, span: span)
         case Self.kindWithMarks where hasNumbers:
             try readPayload(type, from: &reader)
-            var marks: [RunMark] = []
-            for _ in 0..<(try reader.readCount(max: Cell.marksMax)) {
-                let actor = Actor(rawValue: try reader.readLittleEndian())
-                let dot = Dot(actor: actor, counter: try reader.readVarint())
-                guard marks.last.map({ $0.dot.actor < actor }) ?? true else {
-                    throw .invalid("order of marks")
-                }
-                marks.append(RunMark(dot: dot, run: try Run(type, from: &reader, upTo: dot)))
-            }
-            guard !marks.isEmpty else { throw .invalid("number of marks") }
-            role = .value(marks)
+            role = .value(try Self.readMarks(type, from: &reader))
+        case 4 where hasNumbers: role = .removal(try Self.readMarks(type, from: &reader))
         default: throw .invalid("kind of a cell entry")
         }
+    }
+
+    private static func readMarks(
+        _ type: CollectionType, from reader: inout ByteReader
+    ) throws(DecodingError) -> [RunMark] {
+        var marks: [RunMark] = []
+        for _ in 0..<(try reader.readCount(max: Cell.marksMax)) {
+            let actor = Actor(rawValue: try reader.readLittleEndian())
+            let dot = Dot(actor: actor, counter: try reader.readVarint())
+            guard marks.last.map({ $0.dot.actor < actor }) ?? true else {
+                throw .invalid("order of marks")
+            }
+            marks.append(RunMark(dot: dot, run: try Run(type, from: &reader, upTo: dot)))
+        }
+        guard !marks.isEmpty else { throw .invalid("number of marks") }
+        return marks
     }
 
     private mutating func readPayload(

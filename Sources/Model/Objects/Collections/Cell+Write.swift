@@ -11,7 +11,7 @@ public struct WriteEvent: Sendable, Equatable {
 protocol CellEdit {
     var name: [UInt8] { get }
     /// - Parameter order: the place in insertion order, should the element be new.
-    func apply(to cell: inout Cell, _ event: WriteEvent, order: UInt64)
+    func apply(to cell: inout Cell, _ write: Write, order: UInt64)
 }
 
 extension HashEdit: CellEdit {
@@ -23,8 +23,9 @@ extension HashEdit: CellEdit {
         }
     }
 
-    func apply(to cell: inout Cell, _ event: WriteEvent, order: UInt64) {
-        let order = cell.hasContent ? cell.order : order
+    func apply(to cell: inout Cell, _ write: Write, order: UInt64) {
+        if cell.hasTTL { cell.dropEarlierLives(write) }
+        let (event, order) = (write.event, cell.hasContent ? cell.order : order)
         switch self {
         case .set(_, let value, let change):
             let deadlineMs: UInt64? =
@@ -34,18 +35,21 @@ extension HashEdit: CellEdit {
                 case .set(let deadlineMs): deadlineMs
                 }
             cell.assign(bytes: value, order: order, event)
-            if let deadlineMs { cell.setDeadline(deadlineMs, event) }
+            if let deadlineMs { cell.setDeadline(deadlineMs, event, hasSpan: write.rules.hasSpans) }
         case .increment(_, let amount, let result):
             var run = cell.run(continuedBy: event)
             guard let total = run.amount.adding(amount) else {
                 return Self.set(name, value: result, deadline: .keep)
-                    .apply(to: &cell, event, order: order)
+                    .apply(to: &cell, write, order: order)
             }
             run.amount = total
             cell.increment(run, bytes: result, order: order, event)
+            if cell.hasTTL { cell.extendSpans(to: event.stamp) }
         case .setDeadline(_, let deadlineMs):
-            if cell.hasContent { cell.setDeadline(deadlineMs, event) }
-        case .remove: cell.entries.removeAll()
+            if cell.hasContent {
+                cell.setDeadline(deadlineMs, event, hasSpan: write.rules.hasSpans)
+            }
+        case .remove: cell.remove(write) { _ in true }
         }
     }
 }
@@ -57,9 +61,9 @@ extension SetEdit: CellEdit {
         }
     }
 
-    func apply(to cell: inout Cell, _ event: WriteEvent, order: UInt64) {
+    func apply(to cell: inout Cell, _ write: Write, order: UInt64) {
         switch self {
-        case .add: cell.assign(order: cell.hasContent ? cell.order : order, event)
+        case .add: cell.assign(order: cell.hasContent ? cell.order : order, write.event)
         case .remove: cell.entries.removeAll()
         }
     }
@@ -72,7 +76,8 @@ extension SortedSetEdit: CellEdit {
         }
     }
 
-    func apply(to cell: inout Cell, _ event: WriteEvent, order: UInt64) {
+    func apply(to cell: inout Cell, _ write: Write, order: UInt64) {
+        let event = write.event
         switch self {
         case .set(_, let score):
             invariant(!score.isNaN, "a score is NaN")
@@ -84,13 +89,13 @@ extension SortedSetEdit: CellEdit {
             run.score += amount
             guard run.score.isFinite else { return cell.assign(score: result, event) }
             cell.increment(run, score: result, event)
-        case .remove: cell.entries.removeAll()
+        case .remove: cell.remove(write) { _ in true }
         }
     }
 }
 
 extension Cell {
-    /// An assignment keeps the marks of this many actors, the newest. Without its mark, a run that
+    /// An entry keeps the marks of this many actors, the newest. Without its mark, a run that
     /// is continued concurrently counts in full.
     static let marksMax = 16
 
@@ -98,17 +103,7 @@ extension Cell {
     mutating func assign(
         bytes: [UInt8] = [], score: Double = 0, order: UInt64 = 0, _ event: WriteEvent
     ) {
-        var marks = marks
-        for entry in entries {
-            if let run = entry.run { marks.note(RunMark(dot: entry.dot, run: run)) }
-        }
-        // This actor's next increment starts a new run.
-        marks.removeAll { $0.dot.actor == event.dot.actor }
-        if marks.count > Self.marksMax {
-            marks.sort { $0.dot.actor.epochMs > $1.dot.actor.epochMs }
-            marks = marks.prefix(Self.marksMax).sorted { $0.dot < $1.dot }
-        }
-        entries.removeAll()
+        let marks = supersede(by: event) { _ in true }
         insert(.value(marks), bytes: bytes, score: score, order: order, event)
     }
 
@@ -126,16 +121,22 @@ extension Cell {
         insert(role, bytes: bytes, score: score, order: order, event)
     }
 
-    /// Supersedes only TTLs.
-    fileprivate mutating func setDeadline(_ deadlineMs: UInt64?, _ event: WriteEvent) {
+    /// Supersedes only TTLs. The new one covers what they did.
+    mutating func setDeadline(_ deadlineMs: UInt64?, _ event: WriteEvent, hasSpan: Bool) {
+        let since = entries.reduce(life.span?.since ?? event.stamp) {
+            $1.isContent ? min($0, $1.stamp) : $0
+        }
         entries.removeAll(where: \.isExpiry)
         let deadlineMs = deadlineMs.map { min(max($0, 1), UInt64(Int64.max)) }
-        let role = CellEntry.Role.expiry(deadlineMs: deadlineMs, subject: winner?.identity ?? 0)
-        insert(role, bytes: [], score: 0, order: 0, event)
+        let span =
+            hasSpan && since > .zero
+            ? TTLSpan(since: since, deadlineMs: deadlineMs, covering: event.stamp) : .implicit
+        insert(.expiry(deadlineMs: deadlineMs, subject: winner?.identity ?? 0, span: span), event)
     }
 
-    private mutating func insert(
-        _ role: CellEntry.Role, bytes: [UInt8], score: Double, order: UInt64, _ event: WriteEvent
+    mutating func insert(
+        _ role: CellEntry.Role, bytes: [UInt8] = [], score: Double = 0, order: UInt64 = 0,
+        _ event: WriteEvent
     ) {
         let entry = CellEntry(
             dot: event.dot, stamp: event.stamp, role: role, order: order, bytes: bytes, score: score

@@ -12,7 +12,9 @@ struct CellEntry: Sendable, Equatable {
         /// cell at that time: while they are unchanged, the entry's result is the cell's value.
         indirect case increment(Run, basis: UInt64)
         /// The TTL of a hash field. It applies while the winning assignment is `subject`.
-        indirect case expiry(deadlineMs: UInt64?, subject: UInt64)
+        indirect case expiry(deadlineMs: UInt64?, subject: UInt64, span: TTLSpan)
+        /// The state of each run that a removal has superseded: see `CellTable+Marks.swift`.
+        case removal([RunMark])
     }
 
     var dot: Dot
@@ -31,13 +33,23 @@ struct CellEntry: Sendable, Equatable {
         case .value: 0
         case .increment: 1
         case .expiry: 2
+        case .removal: 4
         }
     }
 
     var isValue: Bool { kind == 0 }
+    var isContent: Bool { kind <= 1 }
     var isExpiry: Bool { kind == 2 }
+    var isRemoval: Bool { kind == 4 }
+    var event: WriteEvent { WriteEvent(dot: dot, stamp: stamp) }
+    var span: TTLSpan { if case .expiry(_, _, let span) = role { span } else { .implicit } }
     var run: Run? { if case .increment(let run, _) = role { run } else { nil } }
-    var marks: [RunMark] { if case .value(let marks) = role { marks } else { [] } }
+    var marks: [RunMark] {
+        switch role {
+        case .value(let marks), .removal(let marks): marks
+        case .increment, .expiry: []
+        }
+    }
     /// A hash of the dot and the kind. It is stored in other entries: never change it.
     var identity: UInt64 { dot.fingerprint(salt: UInt64(kind)) }
 
@@ -55,7 +67,7 @@ struct Run: Sendable, Equatable {
     var score: Double = 0
 }
 
-/// The state of a run at `dot`, up to which an assignment has superseded it.
+/// The state of a run at `dot`, up to which an assignment or a removal has superseded it.
 struct RunMark: Sendable, Equatable {
     var dot: Dot
     var run: Run
@@ -92,31 +104,22 @@ struct Cell: Sendable, Equatable {
         key == other.key ? name.lexicographicallyPrecedes(other.name) : key < other.key
     }
 
-    /// False if only a TTL is left, which was set concurrently with the field's removal.
-    var hasContent: Bool { entries.contains { !$0.isExpiry } }
+    /// False if only marks are left, or a TTL that was set concurrently with the field's removal.
+    var hasContent: Bool { entries.contains(where: \.isContent) }
 
-    var order: UInt64 { entries.lazy.filter { !$0.isExpiry }.map(\.order).min() ?? 0 }
+    var order: UInt64 { entries.lazy.filter(\.isContent).map(\.order).min() ?? 0 }
 
     /// The latest assignment.
     var winner: CellEntry? { entries.lazy.filter(\.isValue).max { $0.isEarlier(than: $1) } }
 
-    /// The longest of the TTLs that were set for the winning assignment.
-    var deadlineMs: UInt64? {
-        guard entries.count > 1 else { return nil }
-        let identity = winner?.identity ?? 0
-        var latest: UInt64?
-        for entry in entries {
-            guard case .expiry(let deadlineMs, identity) = entry.role else { continue }
-            guard let deadlineMs else { return nil }
-            latest = max(latest ?? 0, deadlineMs)
-        }
-        return latest
-    }
+    /// The longest TTL of the field's last life.
+    var deadlineMs: UInt64? { hasTTL ? (withoutEarlierLives ?? self).life.deadlineMs : nil }
 
     func isLive(nowMs: UInt64) -> Bool { hasContent && deadlineMs.map { $0 > nowMs } ?? true }
 
     /// The value of a hash field or list element. Increments do not count into text.
     var bytes: [UInt8] {
+        if entries.count > 1, let shown = withoutEarlierLives { return shown.bytes }
         if let entry = decisive { return entry.bytes }
         let base = winner?.bytes ?? FixedDecimal.zero.text
         guard var sum = try? FixedDecimal(parsing: base) else { return base }
@@ -134,10 +137,10 @@ struct Cell: Sendable, Equatable {
         return sum.isNaN ? winner?.score ?? 0 : sum
     }
 
-    /// The sum of the identities of all assignments and increments.
+    /// The sum of the identities of all entries that the value depends on.
     var contentIdentity: UInt64 { entries.reduce(0) { $1.isExpiry ? $0 : $0 &+ $1.identity } }
 
-    /// For each actor, the latest state of its increments that an assignment has superseded.
+    /// For each actor, the latest state of its increments that was superseded.
     var marks: [RunMark] {
         var marks: [RunMark] = []
         entries.forEach { for mark in $0.marks { marks.note(mark) } }

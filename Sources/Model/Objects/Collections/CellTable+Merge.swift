@@ -2,7 +2,19 @@ internal import MartletCausality
 internal import MartletEssentials
 
 extension CellTable {
-    /// What the join of two versions of a cell comes to.
+    /// What a join knows of its two objects.
+    struct Sides {
+        let context: CausalContext
+        let otherContext: CausalContext
+        /// See `Object.join`.
+        let resolvesSpans: Bool
+
+        var swapped: Sides {
+            Sides(context: otherContext, otherContext: context, resolvesSpans: resolvesSpans)
+        }
+    }
+
+    /// The join of two versions of a cell.
     private enum JoinedCell {
         case mine, theirs
         /// Without entries if nothing is left.
@@ -31,9 +43,8 @@ extension CellTable {
     ///
     /// An entry survives if both sides hold it, or if the side without it has not seen its dot.
     /// This needs every cell of both sides: see docs/internals/collections.md.
-    func joined(
-        _ context: CausalContext, with other: CellTable, _ otherContext: CausalContext
-    ) -> CellTable {
+    func joined(with other: CellTable, _ sides: Sides) -> CellTable {
+        let (context, otherContext) = (sides.context, sides.otherContext)
         invariant(outline == nil && other.outline == nil, "an outline was merged")
         if self == other || otherContext.isEmpty { return self }
         if context.isEmpty { return other }
@@ -55,13 +66,13 @@ extension CellTable {
             } else if other.isOneWrite(outside: context), otherContext.includes(context) {
                 other
             } else if other.count < count / 8, otherContext.includes(context) {
-                other.joinedCells(otherContext, superseding: self, context)
+                other.joinedCells(superseding: self, sides.swapped)
             } else if count < other.count / 8, context.includes(otherContext) {
-                joinedCells(context, superseding: other, otherContext)
+                joinedCells(superseding: other, sides)
             } else if count < other.count / 8 {
-                other.joinedCells(otherContext, with: self, context)
+                other.joinedCells(with: self, sides.swapped)
             } else {
-                joinedCells(context, with: other, otherContext)
+                joinedCells(with: other, sides)
             }
         result.setTypeEntries(events)
         return result
@@ -101,12 +112,11 @@ extension CellTable {
             && !context.contains(typeEntries[0].dot)
     }
 
-    private func joinedCells(
-        _ context: CausalContext, with other: CellTable, _ otherContext: CausalContext
-    ) -> CellTable {
+    private func joinedCells(with other: CellTable, _ sides: Sides) -> CellTable {
+        let (context, otherContext) = (sides.context, sides.otherContext)
         var (toMine, toTheirs) = (Corrections(), Corrections())
         func correct(_ mine: PackedItem?, _ theirs: PackedItem?) -> Bool {
-            switch join(mine, context, theirs, otherContext) {
+            switch join(mine, theirs, sides) {
             case .mine: toTheirs.replace(theirs, by: mine)
             case .theirs: toMine.replace(mine, by: theirs)
             case .neither(let cell):
@@ -147,13 +157,11 @@ extension CellTable {
 
     /// The same if this side has seen all of the other. Cells that only the other has cannot
     /// survive, so they are not visited: a replica deletes a large collection in constant time.
-    private func joinedCells(
-        _ context: CausalContext, superseding other: CellTable, _ otherContext: CausalContext
-    ) -> CellTable {
+    private func joinedCells(superseding other: CellTable, _ sides: Sides) -> CellTable {
         var changes = PackedItems()
         cells.forEach(in: cells.indices) { mine in
             let theirs = other.cells.find(key: mine.key, name: mine.name).item
-            switch join(mine, context, theirs, otherContext) {
+            switch join(mine, theirs, sides) {
             case .mine: break
             case .theirs:
                 if let theirs { changes.append(theirs) } else { changes.appendName(of: mine) }
@@ -165,29 +173,36 @@ extension CellTable {
         return result
     }
 
-    private func join(
-        _ mine: PackedItem?, _ context: CausalContext, _ theirs: PackedItem?,
-        _ otherContext: CausalContext
-    ) -> JoinedCell {
+    private func join(_ mine: PackedItem?, _ theirs: PackedItem?, _ sides: Sides) -> JoinedCell {
         guard let either = mine ?? theirs else { fatalError("neither side has the cell") }
         let left = mine.flatMap { PlainCell($0, type: type)?.event.dot }
         let right = theirs.flatMap { PlainCell($0, type: type)?.event.dot }
         if (left == nil) == (mine == nil), (right == nil) == (theirs == nil), left != right {
-            let keepsLeft = left.map { !otherContext.contains($0) } ?? false
-            let keepsRight = right.map { !context.contains($0) } ?? false
+            let keepsLeft = left.map { !sides.otherContext.contains($0) } ?? false
+            let keepsRight = right.map { !sides.context.contains($0) } ?? false
             if keepsLeft == (left != nil), !keepsRight { return .mine }
             if keepsRight == (right != nil), !keepsLeft { return .theirs }
         }
         let (own, other) = (mine.map { Cell($0, type: type) }, theirs.map { Cell($0, type: type) })
         var cell = Cell(name: Array(either.name), key: either.key)
-        cell.entries = Self.join(own, context, other, otherContext)
+        if own?.hasTTL == true || other?.hasTTL == true,
+            sides.resolvesSpans || own?.hasSpans == true || other?.hasSpans == true
+        {
+            var (own, other) = (own, other)
+            own?.resolveImplicitSpans()
+            other?.resolveImplicitSpans()
+            cell.entries = Self.join(own, other, sides)
+            cell.omitImplicitSpans()
+        } else {
+            cell.entries = Self.join(own, other, sides)
+        }
         if cell.entries == other?.entries ?? InlineFirst() { return .theirs }
         return cell.entries == own?.entries ?? InlineFirst() ? .mine : .neither(cell)
     }
 
-    private static func join(
-        _ left: Cell?, _ leftContext: CausalContext, _ right: Cell?, _ rightContext: CausalContext
-    ) -> InlineFirst<CellEntry> {
+    private static func join(_ left: Cell?, _ right: Cell?, _ sides: Sides) -> InlineFirst<
+        CellEntry
+    > {
         var entries = InlineFirst<CellEntry>()
         let none = entries
         zipSorted(left?.entries ?? none, right?.entries ?? none, by: { $0.precedes($1) }) {
@@ -195,9 +210,13 @@ extension CellTable {
             if let mine, let theirs {
                 var entry = theirs.isFolded && !mine.isFolded ? theirs : mine
                 entry.stamp = min(mine.stamp, theirs.stamp)
+                if case .expiry(let ms, let subject, let span) = entry.role, span != theirs.span {
+                    entry.role = .expiry(
+                        deadlineMs: ms, subject: subject, span: span.widened(by: theirs.span))
+                }
                 entries.append(entry)
             } else if let entry = mine ?? theirs,
-                !(mine == nil ? leftContext : rightContext).contains(entry.dot)
+                !(mine == nil ? sides.context : sides.otherContext).contains(entry.dot)
             {
                 entries.append(entry)
             }

@@ -8,16 +8,15 @@ extension CellTable {
     /// Applies `edits`, and removes the fields that have expired.
     ///
     /// - Parameter retiring: the context, if it has retired actors.
-    mutating func apply(
-        _ edits: Edits, _ event: WriteEvent, nowMs: UInt64, retiring: CausalContext? = nil
-    ) {
-        if totals.expiringCount > 0 { self = live(nowMs: nowMs) }
+    mutating func apply(_ edits: Edits, _ write: Write, retiring: CausalContext? = nil) {
+        let event = write.event
+        if totals.expiringCount > 0 { removeExpiredFields(write) }
         switch edits {
         // It writes no element, and a new type entry would look like a write to `WATCH`.
         case .hash(let edits) where edits.isEmpty: return
-        case .hash(let edits): apply(edits, event, retiring: retiring)
-        case .set(let edits): apply(edits, event)
-        case .sortedSet(let edits): apply(edits, event, retiring: retiring)
+        case .hash(let edits): apply(edits, write, retiring: retiring)
+        case .set(let edits): apply(edits, write)
+        case .sortedSet(let edits): apply(edits, write, retiring: retiring)
         case .list(let edits):
             if edits.count > 1, let removals = removals(of: edits) {
                 apply(changes: removals)
@@ -29,7 +28,7 @@ extension CellTable {
                 let ranks = ranks(from: range.start, to: range.end)
                 if !ranks.isEmpty { replace(ranks, with: PackedItems()) }
             }
-            apply(edits.writes, event)
+            apply(edits.writes, write)
         case .hyperLogLog(let bytes): replace(cells.indices, with: items([([], bytes)], event))
         }
         setTypeEntries([event])
@@ -44,7 +43,7 @@ extension CellTable {
     }
 
     private mutating func apply(
-        _ edits: [some CellEdit], _ event: WriteEvent, retiring: CausalContext? = nil
+        _ edits: [some CellEdit], _ write: Write, retiring: CausalContext? = nil
     ) {
         let firstOrder = min(totals.orderMax + 1, Self.orderLimit - UInt64(edits.count))
         // Plain values, so that sorting them counts no references.
@@ -68,14 +67,15 @@ extension CellTable {
             }
             repeat {
                 let offset = probes[next].offset
-                edits[offset].apply(to: &cell, event, order: firstOrder + UInt64(offset))
+                edits[offset].apply(to: &cell, write, order: firstOrder + UInt64(offset))
                 next += 1
             } while next < probes.count && probes[next].key == cell.key
                 && edits[probes[next].offset].name == cell.name
-            if let retiring { cell.foldRetiredActors(in: retiring, after: event.dot) }
+            if let retiring { cell.foldRetiredActors(in: retiring, after: write.event.dot) }
             changes.append(cell, type: type)
         }
         apply(changes: changes)
+        if totals.markCount > 0 { reclaimMarks(upToMs: write.rules.stableMs, besides: edits.count) }
     }
 
     /// The changes for removals that go from the tail to the head; nil for other edits.

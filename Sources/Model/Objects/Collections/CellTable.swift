@@ -12,6 +12,8 @@ struct CellTable: Sendable, Equatable {
         let hash: UInt64
         let hasElements: Bool
         let endMs: UInt64?
+        /// Set if the table may have cells of several lives.
+        let latestContent: Timestamp?
     }
 
     /// What an entry counts towards size limits beside its payload.
@@ -23,7 +25,7 @@ struct CellTable: Sendable, Equatable {
     /// Each item is a cell's name and its encoded body.
     private(set) var cells = PackedTree()
     /// The members of a sorted set by score. In a hash, the fields that expire by their expiry
-    /// time, which is 0 for a cell without content.
+    /// time, which is 0 for a cell with only a TTL. Then the cells with marks: see `marksKey`.
     private(set) var index = PackedTree()
     private(set) var totals = CellTotals()
     let outline: Outline?
@@ -59,15 +61,18 @@ struct CellTable: Sendable, Equatable {
 
     var hasElements: Bool {
         if let outline { return outline.hasElements }
-        return totals.expiringCount < count || index.count(upTo: 0) < count
+        return totals.expiringCount < elementCount || index.count(upTo: 0) < elementCount
     }
 
     /// When the last field expires; nil if some element has no TTL.
     var endMs: UInt64? {
         if let outline { return outline.endMs }
-        guard totals.expiringCount == count, index.count == count else { return nil }
-        return count == 0 ? 0 : index[count - 1].key
+        guard totals.expiringCount >= elementCount, index.count == count else { return nil }
+        return elementCount == 0 ? 0 : index[elementCount - 1].key
     }
+
+    /// Of the fields of a hash.
+    func expiredCount(nowMs: UInt64) -> Int { index.count(upTo: min(nowMs, Self.marksKey - 1)) }
 
     /// Whether so many of its cells may be copied into a new table in memory.
     private func mayRebuild(keeping kept: Int) -> Bool {
@@ -92,12 +97,15 @@ struct CellTable: Sendable, Equatable {
             ?? Cell(item, type: type).bytes
     }
 
-    /// The table without expired fields.
+    /// A hash with only the fields that clients see.
     func live(nowMs: UInt64) -> CellTable {
-        guard totals.expiringCount > 0 else { return self }
+        guard type == .hash, !index.isEmpty else { return self }
         var removals = PackedItems()
-        index.forEach(in: 0..<index.count(upTo: nowMs)) {
-            removals.append(Cell(name: Array($0.name), type: type), type: type)
+        for ranks in [0..<expiredCount(nowMs: nowMs), index.count - totals.markCount..<index.count]
+        {
+            index.forEach(in: ranks) {
+                removals.append(Cell(name: Array($0.name), type: type), type: type)
+            }
         }
         var table = self
         if !removals.isEmpty { table.apply(changes: removals.sorted()) }
@@ -197,7 +205,7 @@ struct CellTable: Sendable, Equatable {
             var cell = Cell(item, type: type)
             cell.entries = InlineFirst(
                 cell.entries.compactMap { entry in
-                    transform(WriteEvent(dot: entry.dot, stamp: entry.stamp)).map {
+                    transform(entry.event).map {
                         var entry = entry
                         entry.stamp = $0
                         return entry
@@ -221,7 +229,7 @@ struct CellTable: Sendable, Equatable {
     func containsEvent(in item: PackedItem, where isWanted: (WriteEvent) -> Bool) -> Bool {
         if let plain = PlainCell(item, type: type) { return isWanted(plain.event) }
         return Cell(item, type: type).entries.contains {
-            isWanted(WriteEvent(dot: $0.dot, stamp: $0.stamp))
+            isWanted($0.event)
         }
     }
 

@@ -11,6 +11,8 @@ struct CellTotals: Sendable {
     var encodedSize = 0
     /// The number of cells that have a TTL entry.
     var expiringCount = 0
+    /// The number of cells that have marks and no content.
+    var markCount = 0
     /// Bounds, which removing a cell does not tighten.
     var earliestStamp = Timestamp(rawValue: .max)
     var latestStamp = Timestamp.zero
@@ -21,6 +23,7 @@ struct CellTotals: Sendable {
         payloadSize += other.payloadSize
         encodedSize += other.encodedSize
         expiringCount += other.expiringCount
+        markCount += other.markCount
         earliestStamp = min(earliestStamp, other.earliestStamp)
         latestStamp = max(latestStamp, other.latestStamp)
         orderMax = max(orderMax, other.orderMax)
@@ -31,6 +34,7 @@ struct CellTotals: Sendable {
         payloadSize -= other.payloadSize
         encodedSize -= other.encodedSize
         expiringCount -= other.expiringCount
+        markCount -= other.markCount
     }
 
     mutating func note(_ stamp: Timestamp) {
@@ -111,13 +115,19 @@ struct CellFacts {
     private mutating func count(_ cell: Cell, type: CollectionType) {
         for entry in cell.entries {
             count(
-                WriteEvent(dot: entry.dot, stamp: entry.stamp), kind: entry.kind,
+                entry.event, kind: entry.kind,
                 size: entry.bytes.count + CellTable.entryOverhead * entry.marks.count,
                 order: entry.order)
             if entry.isExpiry { totals.expiringCount = 1 }
+            totals.digest &+= entry.span.fingerprint
         }
-        if type == .sortedSet { index(score: cell.score) }
-        if type == .hash { indexKey = cell.hasContent ? cell.deadlineMs : 0 }
+        if !cell.hasContent, cell.entries.contains(where: \.isRemoval) {
+            (totals.markCount, indexKey) = (1, CellTable.marksKey + cell.marksStamp.wallMs)
+        } else if type == .sortedSet {
+            index(score: cell.score)
+        } else if type == .hash {
+            indexKey = cell.hasContent ? cell.deadlineMs : 0
+        }
     }
 
     private mutating func count(_ event: WriteEvent, kind: UInt8, size: Int, order: UInt64) {

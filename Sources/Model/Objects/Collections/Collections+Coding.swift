@@ -13,23 +13,29 @@ internal import MartletEssentials
 //       …      in a whole record each cell, ascending by key and name (see `Cell.key`): its name
 //              (varint length, bytes) and its body (Cell+Coding)
 //       …      in an outline instead: u64 digest, u64 hash, varint payload size, varint number of
-//              cells with a TTL, u64 earliest and u64 latest timestamp, u8 whether any cell has
-//              content, varint ms since 1970 at which the last field expires plus 1, or 0
+//              cells with a TTL, u64 earliest and u64 latest timestamp, u8 flags, varint ms since
+//              1970 at which the last field expires plus 1, or 0
+//
+// The flags of an outline's table: 1 some cell has content. From feature level 5 on, 2 the varint
+// number of cells with only marks follows, and 4 the u64 timestamp of the latest content.
 
 extension Collections {
     /// - Parameter generation: nil for a whole record.
-    func encode(into bytes: inout [UInt8], outlining generation: UInt64?, deltaCount: Int?) {
+    func encode(
+        into bytes: inout [UInt8], outlining generation: UInt64?, deltaCount: Int?,
+        _ lastLife: LastLifeOutline?
+    ) {
         bytes.append((isExpired ? 1 : 0) | (deltaCount == nil ? 0 : 2))
         if let generation { bytes.appendLittleEndian(generation) }
         if let deltaCount { bytes.appendVarint(UInt64(deltaCount)) }
         bytes.appendVarint(UInt64(tables.count))
-        for table in tables {
+        for (index, table) in tables.enumerated() {
             bytes.append(table.type.rawValue)
             bytes.appendVarint(UInt64(table.typeEntries.count))
             for event in table.typeEntries { event.encode(into: &bytes) }
             bytes.appendVarint(UInt64(table.count))
             guard generation == nil else {
-                table.encodeOutline(into: &bytes)
+                table.encodeOutline(lastLife?.index == index ? lastLife : nil, into: &bytes)
                 continue
             }
             invariant(table.outline == nil, "an outline was taken for a whole collection")
@@ -85,15 +91,20 @@ extension Collections {
 }
 
 extension CellTable {
-    fileprivate func encodeOutline(into bytes: inout [UInt8]) {
+    fileprivate func encodeOutline(
+        _ lastLife: Collections.LastLifeOutline?, into bytes: inout [UInt8]
+    ) {
         bytes.appendLittleEndian(totals.digest)
         bytes.appendLittleEndian(hash)
         bytes.appendVarint(UInt64(totals.payloadSize))
         bytes.appendVarint(UInt64(totals.expiringCount))
         bytes.appendLittleEndian(totals.earliestStamp.rawValue)
         bytes.appendLittleEndian(totals.latestStamp.rawValue)
-        bytes.append(hasElements ? 1 : 0)
-        bytes.appendVarint(endMs.map { $0 + 1 } ?? 0)
+        bytes.append(
+            (hasElements ? 1 : 0) | (totals.markCount > 0 ? 2 : 0) | (lastLife == nil ? 0 : 4))
+        bytes.appendVarint((lastLife == nil ? endMs : lastLife?.endMs).map { $0 + 1 } ?? 0)
+        if totals.markCount > 0 { bytes.appendVarint(UInt64(totals.markCount)) }
+        if let lastLife { bytes.appendLittleEndian(lastLife.latestContent.rawValue) }
     }
 
     fileprivate init(
@@ -107,10 +118,12 @@ extension CellTable {
         totals.expiringCount = try reader.readSize()
         totals.earliestStamp = Timestamp(rawValue: try reader.readLittleEndian())
         totals.latestStamp = Timestamp(rawValue: try reader.readLittleEndian())
-        let (hasElements, end) = (try reader.readByte(), try reader.readVarint())
-        guard hasElements <= 1 else { throw .invalid("outline") }
+        let (flags, end) = (try reader.readByte(), try reader.readVarint())
+        if flags & 2 != 0 { totals.markCount = try reader.readSize() }
+        guard flags <= 7, totals.markCount <= count else { throw .invalid("outline") }
         let outline = Outline(
-            count: count, hash: hash, hasElements: hasElements == 1, endMs: end == 0 ? nil : end - 1
+            count: count, hash: hash, hasElements: flags & 1 != 0, endMs: end == 0 ? nil : end - 1,
+            latestContent: flags & 4 == 0 ? nil : Timestamp(rawValue: try reader.readLittleEndian())
         )
         self.init(type, typeEntries: typeEntries, totals: totals, outline: outline)
     }

@@ -9,6 +9,7 @@ struct Collections: Sendable, Equatable {
         var isExpired = false
         var generation: UInt64?
         var deltaCount: Int?
+        var lastLife = LastLife.Cache()
     }
 
     /// Exactly one element: a copy-on-write box of the size of a pointer.
@@ -37,6 +38,11 @@ struct Collections: Sendable, Equatable {
     var deltaCount: Int? {
         get { storage[0].deltaCount }
         set { storage[0].deltaCount = newValue }
+    }
+
+    var lastLife: LastLife? {
+        get { storage[0].lastLife.value }
+        set { storage[0].lastLife.value = newValue }
     }
 
     var payloadSize: Int { sum { $0.totals.payloadSize } }
@@ -95,6 +101,15 @@ struct Collections: Sendable, Equatable {
     mutating func mapStamps(_ transform: (WriteEvent) -> Timestamp?) {
         if containsEvent(where: { transform($0) != $0.stamp }) { isExpired = false }
         tables = tables.map { $0.mapStamps(transform) }.filter { !$0.isEmpty }
+    }
+
+    /// Supersedes entries by an event, which keeps their marks.
+    mutating func remove(_ write: Write, where isRemoved: (WriteEvent) -> Bool) {
+        guard containsEvent(where: isRemoved) else { return }
+        for index in tables.indices {
+            tables[index].remove(write, keepsMarks: true, where: isRemoved)
+        }
+        tables.removeAll(where: \.isEmpty)
     }
 
     mutating func removeAll(where isRemoved: (WriteEvent) -> Bool) {

@@ -61,11 +61,9 @@ extension Object {
         entries.contains { $0.stamp <= stamp } || collections?.hasEvent(upTo: stamp) ?? false
     }
 
-    /// Of the types with elements and the string, the one written last; nil if that is the string.
-    /// It does not depend on the time, so an expired winner does not reveal a loser.
-    var shownTable: CellTable? { shownIndex.flatMap { collections?.tables[$0] } }
-
-    /// Its index in `collections.tables`. Every command asks several times; this copies nothing.
+    /// Of the types with elements and the string, the one written last: its index in
+    /// `collections.tables`, or nil for the string. It does not depend on the time, so an expired
+    /// winner does not reveal a loser. Every command asks several times; this copies nothing.
     var shownIndex: Int? {
         guard let tables = collections?.tables else { return nil }
         var shown: Int?
@@ -78,31 +76,27 @@ extension Object {
         return shown
     }
 
-    /// The key's TTL while a collection is shown: the longest, ignoring those of hidden strings.
-    var collectionDeadlineMs: UInt64? {
-        var (latest, hasNever) = (UInt64?.none, false)
-        entries.forEach { entry in
-            guard !entry.hasContent else { return }
-            if case .at(let ms) = entry.deadline {
-                latest = max(latest ?? 0, ms)
-            } else {
-                hasNever = true
-            }
-        }
-        return hasNever ? nil : latest
-    }
-
     /// When the key ends, by its own TTL or by those of all its fields.
     var endMs: UInt64? {
-        guard let index = shownIndex else { return deadlineMs }
-        guard let fieldsEndMs = collections?.tables[index].endMs else {
-            return collectionDeadlineMs
-        }
-        return min(fieldsEndMs, collectionDeadlineMs ?? .max)
+        let deadlineMs = life.deadlineMs
+        guard hasFieldTTLs, let fieldsEndMs = shownTable?.endMs else { return deadlineMs }
+        return min(fieldsEndMs, deadlineMs ?? .max)
+    }
+
+    /// Whether some field of a hash has a TTL entry.
+    public var hasFieldTTLs: Bool { collections?.sum { $0.totals.expiringCount } ?? 0 > 0 }
+
+    /// The expiry times of fields on both sides of `nowMs`: the last that has come, and the next.
+    public func fieldExpiries(aroundMs nowMs: UInt64) -> (last: UInt64?, next: UInt64?) {
+        guard hasFieldTTLs, let table = shownTable, table.type == .hash else { return (nil, nil) }
+        let rank = table.expiredCount(nowMs: nowMs)
+        let last = rank > 0 ? table.index[rank - 1].key : 0
+        let hasNext = rank < table.index.count - table.totals.markCount
+        return (last == 0 ? nil : last, hasNext ? table.index[rank].key : nil)
     }
 
     public func expiredFieldCount(nowMs: UInt64) -> Int {
-        collections?.table(.hash)?.index.count(upTo: nowMs) ?? 0
+        collections?.table(.hash)?.expiredCount(nowMs: nowMs) ?? 0
     }
 
     /// Whether the key or one of its fields has expired between these times.
@@ -113,8 +107,8 @@ extension Object {
 
     // MARK: Writing
 
-    mutating func edit(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {
-        let type = edits.type
+    mutating func edit(_ edits: Edits, _ write: Write) {
+        let (type, nowMs) = (edits.type, write.nowMs)
         let shown = isLive(nowMs: nowMs) ? collectionType : nil
         if shown == type {
             // The losers of a type conflict.
@@ -123,18 +117,18 @@ extension Object {
             if collections?.tables.count != 1 { collections?.tables.removeAll { $0.type != type } }
         } else {
             let keepsDeadline = type == .hyperLogLog && shown == nil && isLive(nowMs: nowMs)
-            create(type, deadlineMs: keepsDeadline ? deadlineMs : nil, event)
+            create(type, deadlineMs: keepsDeadline ? deadlineMs : nil, write)
         }
-        fill(edits, event, nowMs: nowMs)
+        fill(edits, write)
     }
 
-    mutating func replace(by value: Value, deadlineMs: UInt64?, _ event: WriteEvent, nowMs: UInt64)
-    {
+    mutating func replace(by value: Value, deadlineMs: UInt64?, _ write: Write) {
         let edits: Edits
+        let event = write.event
         switch value {
         case .string(let bytes):
             let mutation = Mutation.assign(bytes, deadline: deadlineMs.map { .set($0) } ?? .remove)
-            return write(mutation, dot: event.dot, stamp: event.stamp, nowMs: nowMs)
+            return self.write(mutation, dot: event.dot, stamp: event.stamp, nowMs: write.nowMs)
         case .hash(let fields):
             edits = .hash(
                 fields.map { field in
@@ -145,49 +139,56 @@ extension Object {
         case .sortedSet(let members):
             edits = .sortedSet(members.map { .set($0.member, score: $0.score) })
         case .list(let values):
-            create(.list, deadlineMs: deadlineMs, event)
+            create(.list, deadlineMs: deadlineMs, write)
             guard !values.isEmpty else { return dropEntries() }
             collections?.tables[0].fill(list: values, event)
             return
         case .stream(let stream): edits = .stream(StreamEdits(stream))
         }
-        create(edits.type, deadlineMs: deadlineMs, event)
-        fill(edits, event, nowMs: nowMs)
+        create(edits.type, deadlineMs: deadlineMs, write)
+        fill(edits, write)
     }
 
-    /// Supersedes everything by an empty table. Like a string, a new collection has a TTL entry of
-    /// its own, so that the TTL of an earlier value which it has not seen cannot expire it.
-    private mutating func create(_ type: CollectionType, deadlineMs: UInt64?, _ event: WriteEvent) {
-        dropEntries()
-        let deadline = deadlineMs.map(Entry.Deadline.at) ?? .never
-        entries.append(
-            Entry(dot: event.dot, stamp: event.stamp, content: .none, deadline: deadline))
+    /// Supersedes the value by a table without elements. Like a string, a new collection has a TTL
+    /// entry of its own, so that the TTL of an earlier value that it has not seen cannot expire it.
+    private mutating func create(_ type: CollectionType, deadlineMs: UInt64?, _ write: Write) {
+        removeValue(write, isDeletion: false)
+        let event = write.event
+        var ttl = Entry(
+            dot: event.dot, stamp: event.stamp, content: .none,
+            deadline: deadlineMs.map(Entry.Deadline.at) ?? .never)
+        if write.rules.hasSpans, event.stamp > .zero {
+            ttl.span = TTLSpan(since: event.stamp, deadlineMs: deadlineMs, covering: event.stamp)
+        }
+        insert(ttl)
+        let table = collections?.table(type) ?? CellTable(type)
         collections = Collections()
-        collections?.tables = [CellTable(type)]
+        collections?.tables = [table]
     }
 
     /// Applies `edits` to the only table.
-    private mutating func fill(_ edits: Edits, _ event: WriteEvent, nowMs: UInt64) {
+    private mutating func fill(_ edits: Edits, _ write: Write) {
         collections?.tables[0].apply(
-            edits, event, nowMs: nowMs, retiring: context.hasRetiredActors ? context : nil)
-        if collections?.tables[0].hasElements == false { dropEntries() }
+            edits, write, retiring: context.hasRetiredActors ? context : nil)
+        if collections?.tables[0].hasElements == false { removeValue(write, isDeletion: true) }
     }
 
     // MARK: Merging
 
-    /// The merge where at least one side has `collections`.
+    /// `join` where at least one side has `collections`.
     @inline(never)
-    mutating func mergeCollections(_ other: Object) -> Bool {
-        let (before, joined) = (collections, joinedCollections(other))
+    mutating func joinCollections(_ other: Object, resolvesSpans: Bool) -> Bool {
+        let (before, joined) = (collections, joinedCollections(other, resolvesSpans: resolvesSpans))
+        collections = nil
         var head = other
         head.collections = nil
-        collections = nil
-        let isChanged = merge(head)
+        let isChanged = joinHeads(head)
         collections = joined
+        if let known = before?.lastLife { collections?.lastLife = known }
         return isChanged || joined != before
     }
 
-    private func joinedCollections(_ other: Object) -> Collections {
+    private func joinedCollections(_ other: Object, resolvesSpans: Bool) -> Collections {
         if let mine = collections, let theirs = other.collections, !mine.isExpired,
             !theirs.isExpired, mine.tables.count == 1, theirs.tables.count == 1,
             mine.tables[0].isReplaced(context, by: theirs.tables[0], other.context)
@@ -195,50 +196,19 @@ extension Object {
             return theirs
         }
         var joined = Collections()
+        let sides = CellTable.Sides(
+            context: context, otherContext: other.context, resolvesSpans: resolvesSpans)
         for type in CollectionType.allCases {
             let (mine, theirs) = (collections?.table(type), other.collections?.table(type))
             guard mine != nil || theirs != nil else { continue }
             let table = (mine ?? CellTable(type))
-                .joined(context, with: theirs ?? CellTable(type), other.context)
+                .joined(with: theirs ?? CellTable(type), sides)
             if !table.isEmpty { joined.tables.append(table) }
         }
         joined.isExpired =
             collections?.isExpired == true && context.includes(other.context)
             || other.collections?.isExpired == true && other.context.includes(context)
         return joined
-    }
-
-    /// This object as if it had been deleted when its collection expired; nil unless `other` has
-    /// written elements since then without continuing the collection's life.
-    ///
-    /// A plain merge would expire the new elements, or revive the old ones.
-    func withoutExpiredCollection(beside other: Object, nowMs: UInt64) -> Object? {
-        guard let theirs = other.collections, shownIndex != nil,
-            let endMs = deadlineMs, endMs <= nowMs, other.isLive(nowMs: nowMs)
-        else { return nil }
-        let lastSet = entries.lazy.filter { !$0.hasContent }.map(\.stamp).max() ?? .zero
-        func isLate(_ event: WriteEvent) -> Bool {
-            event.stamp.wallMs >= endMs && event.stamp > lastSet
-        }
-        guard theirs.containsEvent(where: { isLate($0) && !context.contains($0.dot) }) else {
-            return nil
-        }
-        if theirs.containsEvent(where: { context.contains($0.dot) }) {
-            // It is the same collection, and the other side may have extended its TTL.
-            var merged = self
-            _ = merged.merge(other)
-            guard !merged.isLive(nowMs: nowMs) else { return nil }
-        }
-        var rest = self
-        rest.dropEntries()
-        // A plain merge may have put late elements here already. Timestamps that were ahead of the
-        // clock when the TTL was set do not identify them.
-        if lastSet.wallMs < endMs {
-            rest.collections = collections
-            rest.collections?.removeAll { !isLate($0) }
-            rest.collections?.isExpired = false
-        }
-        return rest
     }
 
     // MARK: Purge watermark

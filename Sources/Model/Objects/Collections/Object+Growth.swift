@@ -49,7 +49,7 @@ extension Object {
             let actor = context.entries.last?.actor ?? Actor(rawValue: 0)
             let dot = Dot(actor: actor, counter: context.highestCounter(of: actor) &+ 1)
             var result = self
-            result.edit(edits, WriteEvent(dot: dot, stamp: latestStamp), nowMs: nowMs)
+            result.write(mutation, dot: dot, stamp: latestStamp, nowMs: nowMs)
             return result.payloadSize > max(sizeMax, isLive(nowMs: nowMs) ? size : 0)
         }
     }

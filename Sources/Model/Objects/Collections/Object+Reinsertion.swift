@@ -8,7 +8,8 @@ internal import MartletEssentials
 extension Object {
     /// Whether only the TTL entry of a collection is left. `DEL` must still write then.
     public var isVacated: Bool {
-        collections?.tables.isEmpty == true && entries.count > 0
+        collections?.tables.allSatisfy { $0.count > 0 && $0.elementCount == 0 } == true
+            && entries.count > 0
             && !entries.contains(where: \.hasContent)
     }
 
@@ -19,8 +20,9 @@ extension Object {
             || covered.contains { $0.counter > earlier.highestCounter(of: $0.actor) }
     }
 
-    mutating func vacate() {
-        collections?.tables = []
+    mutating func vacate(_ write: Write) {
+        let tables = write.rules.mayRace ? collections?.tables ?? [] : []
+        collections?.tables = tables.compactMap { $0.marksLeft(by: write, after: .zero) }
         for entry in entries { cover(entry) }
         entries.removeAll(where: \.hasContent)
     }

@@ -39,7 +39,7 @@ extension Cell {
     /// them. All replicas have these runs, so of two concurrent folds one includes the other, and
     /// the merge keeps only that.
     mutating func foldRetiredActors(in context: CausalContext, after dot: Dot) {
-        guard let own = entries.firstIndex(where: { $0.dot == dot && !$0.isExpiry }) else { return }
+        guard let own = entries.firstIndex(where: { $0.dot == dot && $0.isContent }) else { return }
         guard let ownRun = entries[own].run else {
             return entries[own].role = .value(
                 entries[own].marks.filter { !context.isRetired($0.dot.actor) })

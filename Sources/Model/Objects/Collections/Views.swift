@@ -70,7 +70,7 @@ extension Object {
             case .stream: .stream(StreamView(table: table))
             case .hyperLogLog: .string(table.hyperLogLogBytes)
             }
-        return KeyView(contents: contents, deadlineMs: collectionDeadlineMs)
+        return KeyView(contents: contents, deadlineMs: deadlineMs)
     }
 }
 
@@ -96,9 +96,9 @@ public struct HashView: Sendable {
     /// Stands in for an absent key.
     public static let empty = HashView(table: CellTable(.hash))
 
-    public var count: Int { table.count - table.index.count(upTo: nowMs) }
+    public var count: Int { table.elementCount - table.expiredCount(nowMs: nowMs) }
 
-    public var hasExpiredFields: Bool { count < table.count }
+    public var hasExpiredFields: Bool { count < table.elementCount }
 
     /// The same fields. It visits the expired ones once, which each access by index would otherwise
     /// do.
@@ -120,7 +120,7 @@ public struct HashView: Sendable {
     public func allFields() -> [HashField] { indexed.table.inInsertionOrder(field) }
 
     func isLive(_ item: PackedItem) -> Bool {
-        table.totals.expiringCount == 0 || Cell(item, type: .hash).isLive(nowMs: nowMs)
+        table.index.isEmpty || Cell(item, type: .hash).isLive(nowMs: nowMs)
     }
 
     private func liveField(_ item: PackedItem) -> HashField? { isLive(item) ? field(item) : nil }
@@ -188,9 +188,9 @@ public struct SortedSetView: Sendable {
     /// Stands in for an absent key.
     public static let empty = SortedSetView(table: CellTable(.sortedSet))
 
-    public var count: Int { table.count }
+    public var count: Int { table.elementCount }
 
-    public func score(of member: [UInt8]) -> Double? { table.item(named: member).map(score) }
+    public func score(of member: [UInt8]) -> Double? { table.item(named: member).flatMap(score) }
 
     public func rank(of member: [UInt8]) -> Int? {
         score(of: member).map { table.index.find(key: $0.indexKey, name: member[...]).rank }
@@ -218,13 +218,17 @@ public struct SortedSetView: Sendable {
     }
 
     public func scan(from cursor: UInt64, count: Int) -> ElementPage<ScoredMember> {
-        table.scan(from: cursor, count: count) {
-            ScoredMember(member: Array($0.name), score: score($0))
+        let page = table.scan(from: cursor, count: count) { item in
+            score(item).map { ScoredMember(member: Array(item.name), score: $0) }
         }
+        return ElementPage(elements: page.elements.compactMap(\.self), cursor: page.cursor)
     }
 
-    private func score(_ item: PackedItem) -> Double {
-        PlainCell(item, type: .sortedSet)?.score ?? Cell(item, type: .sortedSet).score
+    /// Nil for a cell with only marks.
+    private func score(_ item: PackedItem) -> Double? {
+        if let plain = PlainCell(item, type: .sortedSet) { return plain.score }
+        let cell = Cell(item, type: .sortedSet)
+        return cell.hasContent ? cell.score : nil
     }
 }
 

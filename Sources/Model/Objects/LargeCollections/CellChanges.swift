@@ -92,6 +92,9 @@ extension Object {
     /// Of all types. An outline knows it too.
     public var cellCount: Int { collections?.sum { $0.count } ?? 0 }
 
+    /// Whether it has cells that only keep the marks of removed increments.
+    public var hasMarks: Bool { collections?.sum { $0.totals.markCount } ?? 0 > 0 }
+
     /// The mean length of a cell's name and value.
     public var meanCellSize: Int {
         max(0, (collections?.payloadSize ?? 0) / max(1, cellCount) - CellTable.entryOverhead)

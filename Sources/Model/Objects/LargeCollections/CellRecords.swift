@@ -92,6 +92,7 @@ extension Object {
     func filled(with table: (CollectionType) -> CellTable?) -> Object {
         var (object, filled) = (self, Collections())
         filled.isExpired = collections?.isExpired ?? false
+        filled.lastLife = collections?.lastLife
         for type in CollectionType.allCases {
             let (own, given) = (collections?.table(type), table(type))
             guard own != nil || given != nil else { continue }

@@ -7,7 +7,8 @@ internal import MartletEssentials
 //     root     varint next page number, varint number of tables, and for each:
 //                u8 type, u64 digest, varints: payload size, encoded size, cells with a TTL,
 //                highest insertion order; for the cells and then the index: u8 whether there
-//                are any, and the root node (Page+Coding)
+//                are any, and the root node (Page+Coding). If the type has its highest bit set
+//                (from feature level 5 on), the varint number of cells with only marks follows it
 //     page     a node
 //     delta    the cells that one write has changed since the root was written. The outline has
 //              the number of deltas
@@ -68,6 +69,7 @@ public struct PagedCollection: Sendable {
             }
             object = rebased(outline, CellChanges())
             if !object.hasCells(of: outline) { markCorrupt() }
+            object.cacheLastLife()
         } catch {
             markCorrupt()
         }
@@ -82,13 +84,15 @@ public struct PagedCollection: Sendable {
         }
         nextPage = try reader.readVarint()
         for _ in 0..<(try reader.readCount(max: CollectionType.allCases.count)) {
-            guard let type = CollectionType(rawValue: try reader.readByte()) else {
+            let byte = try reader.readByte()
+            guard let type = CollectionType(rawValue: byte & 0x7F) else {
                 throw .invalid("collection type")
             }
+            let markCount = byte & 0x80 == 0 ? 0 : try reader.readSize()
             let totals = try CellTotals(
                 digest: reader.readLittleEndian(), payloadSize: reader.readSize(),
                 encodedSize: reader.readSize(), expiringCount: reader.readSize(),
-                orderMax: reader.readVarint())
+                markCount: markCount, orderMax: reader.readVarint())
             let table = try CellTable(type, cells: readTree(), index: readTree(), totals: totals)
             folded.append(table)
         }
@@ -101,7 +105,8 @@ public struct PagedCollection: Sendable {
         bytes.appendVarint(UInt64(folded.count))
         for table in folded {
             let totals = table.totals
-            bytes.append(table.type.rawValue)
+            bytes.append(table.type.rawValue | (totals.markCount > 0 ? 0x80 : 0))
+            if totals.markCount > 0 { bytes.appendVarint(UInt64(totals.markCount)) }
             bytes.appendLittleEndian(totals.digest)
             for size in [totals.payloadSize, totals.encodedSize, totals.expiringCount] {
                 bytes.appendVarint(UInt64(size))

@@ -1,12 +1,16 @@
 /// The writes of one command to a stream. Ranges are removed first, whatever the order of calls.
 public struct StreamEdits: Sendable, Equatable {
-    struct Write: Sendable, Equatable, CellEdit {
+    struct CellWrite: Sendable, Equatable, CellEdit {
         let name: [UInt8]
         /// Nil removes the cell.
         var value: [UInt8]?
 
-        func apply(to cell: inout Cell, _ event: WriteEvent, order: UInt64) {
-            if let value { cell.assign(bytes: value, event) } else { cell.entries.removeAll() }
+        func apply(to cell: inout Cell, _ write: Write, order: UInt64) {
+            if let value {
+                cell.assign(bytes: value, write.event)
+            } else {
+                cell.entries.removeAll()
+            }
         }
     }
 
@@ -17,7 +21,7 @@ public struct StreamEdits: Sendable, Equatable {
     }
 
     private(set) var removedRanges: [NameRange] = []
-    private(set) var writes: [Write] = []
+    private(set) var writes: [CellWrite] = []
     /// For keyspace notifications.
     public var createsConsumer = false
 
@@ -40,7 +44,7 @@ public struct StreamEdits: Sendable, Equatable {
         }
     }
 
-    init(cells: [HashField]) { writes = cells.map { Write(name: $0.name, value: $0.value) } }
+    init(cells: [HashField]) { writes = cells.map { CellWrite(name: $0.name, value: $0.value) } }
 
     /// Nil if there is nothing to write.
     public var mutation: Mutation? {
@@ -66,15 +70,15 @@ public struct StreamEdits: Sendable, Equatable {
     // MARK: Entries
 
     public mutating func set(_ metadata: StreamMetadata) {
-        writes.append(Write(name: StreamName.metadata, value: metadata.cell))
+        writes.append(CellWrite(name: StreamName.metadata, value: metadata.cell))
     }
 
     public mutating func add(_ entry: StreamEntry) {
-        writes.append(Write(name: StreamName.entries + entry.id.bytes, value: entry.cell))
+        writes.append(CellWrite(name: StreamName.entries + entry.id.bytes, value: entry.cell))
     }
 
     public mutating func removeEntry(_ id: StreamID) {
-        writes.append(Write(name: StreamName.entries + id.bytes))
+        writes.append(CellWrite(name: StreamName.entries + id.bytes))
     }
 
     public mutating func removeEntries(through id: StreamID) {
@@ -85,7 +89,7 @@ public struct StreamEdits: Sendable, Equatable {
     // MARK: Groups
 
     public mutating func set(_ group: StreamGroup) {
-        writes.append(Write(name: StreamName.groups + group.name, value: group.cell))
+        writes.append(CellWrite(name: StreamName.groups + group.name, value: group.cell))
     }
 
     /// Also removes what concurrent writes have left of an earlier group with the same name.
@@ -96,12 +100,12 @@ public struct StreamEdits: Sendable, Equatable {
 
     public mutating func removeGroup(_ name: [UInt8]) {
         removeMembers(ofGroup: name)
-        writes.append(Write(name: StreamName.groups + name))
+        writes.append(CellWrite(name: StreamName.groups + name))
     }
 
     public mutating func set(_ consumer: StreamConsumer, inGroup group: [UInt8]) {
         let name = StreamName.consumers(of: group) + consumer.name
-        writes.append(Write(name: name, value: consumer.cell))
+        writes.append(CellWrite(name: name, value: consumer.cell))
     }
 
     /// Returns the number of its pending entries, which are removed with it.
@@ -116,13 +120,14 @@ public struct StreamEdits: Sendable, Equatable {
                 count += 1
                 for owner in otherOwners {
                     writes.append(
-                        Write(name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
+                        CellWrite(
+                            name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
                 }
-                writes.append(Write(name: prefix + id.bytes))
+                writes.append(CellWrite(name: prefix + id.bytes))
             }
         }
         removeAll(withPrefix: StreamName.owned(in: group.state.name, by: name))
-        writes.append(Write(name: StreamName.consumers(of: group.state.name) + name))
+        writes.append(CellWrite(name: StreamName.consumers(of: group.state.name) + name))
         return count
     }
 
@@ -134,18 +139,20 @@ public struct StreamEdits: Sendable, Equatable {
 
     public mutating func removePending(_ id: StreamID, from group: StreamGroupView) {
         removeOwners(of: id, in: group)
-        writes.append(Write(name: StreamName.pending(of: group.state.name) + id.bytes))
+        writes.append(CellWrite(name: StreamName.pending(of: group.state.name) + id.bytes))
     }
 
     private mutating func add(_ entry: PendingEntry, toGroup group: [UInt8]) {
         let id = entry.id.bytes
-        writes.append(Write(name: StreamName.pending(of: group) + id, value: entry.cell))
-        writes.append(Write(name: StreamName.owned(in: group, by: entry.consumer) + id, value: []))
+        writes.append(CellWrite(name: StreamName.pending(of: group) + id, value: entry.cell))
+        writes.append(
+            CellWrite(name: StreamName.owned(in: group, by: entry.consumer) + id, value: []))
     }
 
     private mutating func removeOwners(of id: StreamID, in group: StreamGroupView) {
         for owner in group.owners(of: id) {
-            writes.append(Write(name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
+            writes.append(
+                CellWrite(name: StreamName.owned(in: group.state.name, by: owner) + id.bytes))
         }
     }
 

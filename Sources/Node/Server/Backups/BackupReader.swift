@@ -81,7 +81,9 @@ struct BackupReader {
         where isWanted: (ObjectKey) -> Bool, isLenient: Bool,
         _ body: (ObjectKey, Object?) throws(StorageError) -> Void
     ) throws(StorageError) {
-        var merge = BackupMerge(parts, flushStamp: topology.flushStamp, verifiesPages: isLenient)
+        var merge = BackupMerge(
+            parts, flushStamp: topology.flushStamp, level: topology.featureLevel,
+            verifiesPages: isLenient)
         while true {
             let next = merge.next(where: isWanted) {
                 isLenient && parts[$0].failure?.isDamage == true

@@ -1,5 +1,7 @@
 internal import MartletCommands
 internal import MartletEngine
+internal import MartletEssentials
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletRESP
 internal import MartletRecords
@@ -9,6 +11,8 @@ internal import MartletRecords
 /// - No read shows, and no replica ends up with, an element that nobody added.
 /// - An acknowledged add is there in the end, unless a removal may have seen it.
 /// - An element that was added once stays away after an acknowledged removal that has seen it.
+/// - Of concurrent types the later is shown. An add after every deadline stays, and an element
+///   that has expired stays away.
 /// - Increments add up, and a push goes beyond every element that it has seen.
 ///
 /// A write is not judged if a flush may have covered it, or if as many disks have lost its key
@@ -27,7 +31,11 @@ final class CollectionChecker: Checker {
         var deletions: [History.Operation] = []
         /// Pops without a reply: each may have taken any one element.
         var unknownPops = 0
+        /// Those that may have set or removed a TTL.
         var expiries: [History.Operation] = []
+        var persists: [History.Operation] = []
+        /// Those that may have written an element, of any type.
+        var edits: [History.Operation] = []
         var reads: [History.Operation] = []
     }
 
@@ -66,6 +74,7 @@ final class CollectionChecker: Checker {
             checkOrigins(read.elementsShown, read.text, commands, scene)
         }
         checkRemovals(present, commands, scene)
+        checkExpiries(object, commands, scene)
         if type == .list { checkOrder(elements, commands, scene) }
         checkCounter(key, value, scene)
     }
@@ -100,18 +109,8 @@ final class CollectionChecker: Checker {
                 !$0.isAcknowledged || $0.endedNs ?? .max >= add.startedNs
             }
             if scene.excuses(self, .possiblyRemoved, if: mayBeRemoved) { continue }
-            let isMixed = CollectionKey(add.key)?.use == .mixed
-            let conflicts =
-                isMixed
-                ? commands.expiries
-                    + commands.adds.map(\.operation).filter {
-                        $0.name.suffix(4) != add.name.suffix(4)
-                    } : []
-            let meetsConflict = conflicts.contains { other in
-                !commands.deletions.contains {
-                    $0.hasChanged && hasSeen($0, other, scene) && hasSeen(add, $0, scene)
-                }
-            }
+            let meetsConflict =
+                CollectionKey(add.key)?.use == .mixed && mayBeHidden(add, commands, scene)
             if scene.excuses(self, .typeOrTTLConflict, if: meetsConflict) { continue }
             cases += 1
             scene.shares.noteJudged(add.number, by: name)
@@ -120,6 +119,52 @@ final class CollectionChecker: Checker {
         scene.excuse(self, .unknownOutcome, count: min(lost.count, commands.unknownPops))
         guard lost.count > commands.unknownPops, let add = lost.last else { return }
         scene.fail(self, "\(add.text) was acknowledged and is lost; \(lost.count) in all")
+    }
+
+    /// Whether another type may have won over an add, or a TTL may have applied to it.
+    private func mayBeHidden(_ add: History.Operation, _ commands: Commands, _ scene: Scene) -> Bool
+    {
+        let rivals = commands.edits.filter { $0.collectionType != add.collectionType }
+        return (rivals + commands.expiries).contains { other in
+            let isDeleted = commands.deletions.contains {
+                $0.hasChanged && hasSeen($0, other, scene) && hasSeen(add, $0, scene)
+            }
+            return !isDeleted && !isOver(other, before: add.startedNs, scene)
+        }
+    }
+
+    /// Whether a write, and the TTL that it has set, are older than that time by every node's
+    /// clock and timestamps. Below feature level 5 the result also depends on the order of merges.
+    private func isOver(_ write: History.Operation, before ns: UInt64, _ scene: Scene) -> Bool {
+        guard scene.cluster.options.featureLevel >= .lives, !scene.cluster.ledger.hasFlushes,
+            write.isAcknowledged, let endedNs = write.endedNs
+        else { return false }
+        let ttlMs = write.name == "PEXPIRE" ? UInt64(CommandGenerator.ttlMsMax) : 0
+        return endedNs + (ttlMs + 2 * UInt64(scene.cluster.clockErrors.spreadMs) + 2) * 1_000_000
+            < ns
+    }
+
+    /// An element is gone after a TTL that has seen it, unless a write may have outlasted the TTL:
+    /// a `PERSIST`, or an add that has created the key without knowing of it.
+    private func checkExpiries(_ object: Object, _ commands: Commands, _ scene: Scene) {
+        guard commands.expiries.allSatisfy({ isOver($0, before: scene.cluster.timeNs, scene) })
+        else { return }
+        let nowMs = scene.cluster.members.map { scene.cluster.now($0.index).wallMs }.max() ?? 0
+        let present = Set(Self.elements(of: object.view(nowMs: nowMs)?.value))
+        for expiry in commands.expiries where isJudged(expiry, scene) {
+            guard commands.persists.allSatisfy({ hasSeen(expiry, $0, scene) }),
+                commands.adds.allSatisfy({
+                    hasSeen(expiry, $0.operation, scene) || hasSeen($0.operation, expiry, scene)
+                })
+            else { continue }
+            for (element, add) in commands.adds
+            where commands.addCounts[element] == 1 && hasSeen(expiry, add, scene) {
+                cases += 1
+                scene.shares.noteJudged(expiry.number, by: name)
+                guard present.contains(element) else { continue }
+                scene.fail(self, "\(add.text) is there after \(expiry.text) has expired")
+            }
+        }
     }
 
     private func checkRemovals(_ present: Set<[UInt8]>, _ commands: Commands, _ scene: Scene) {
@@ -205,6 +250,7 @@ final class CollectionChecker: Checker {
         var commands = Commands()
         for operation in operations where !operation.isRefused {
             let last = operation.words[operation.words.count - 1]
+            if operation.collectionType != nil { commands.edits.append(operation) }
             switch operation.name {
             case "HSET", "SADD", "ZADD", "LPUSH", "RPUSH", "PFADD":
                 let element = operation.name == "HSET" ? operation.words[2] : last
@@ -221,6 +267,10 @@ final class CollectionChecker: Checker {
             case "PEXPIRE":
                 if operation.hasChanged || !operation.isAcknowledged {
                     commands.expiries.append(operation)
+                }
+            case "PERSIST":
+                if operation.hasChanged || !operation.isAcknowledged {
+                    commands.persists.append(operation)
                 }
             case "DEL": commands.deletions.append(operation)
             case "HKEYS", "SMEMBERS", "ZRANGE", "LRANGE":
@@ -254,6 +304,16 @@ extension History.Operation {
         case .acknowledged(.integer(let count)): count > 0
         case .acknowledged(.bulk): true
         case .acknowledged, .unknown, .refused: false
+        }
+    }
+
+    /// Of an element write to a key that changes its type.
+    fileprivate var collectionType: CollectionType? {
+        switch name {
+        case "HSET", "HDEL": .hash
+        case "SADD", "SREM": .set
+        case "LPUSH", "RPUSH", "LPOP", "LREM": .list
+        default: nil
         }
     }
 

@@ -256,6 +256,9 @@ struct DotLedger {
         if !flushStamps.contains(stamp) { flushStamps.append(stamp) }
     }
 
+    /// A flush moves timestamps ahead of the clock.
+    var hasFlushes: Bool { flushStamps.contains { $0 > 0 } }
+
     /// Whether a flush has removed the first of two writes, but not the second.
     func hasFlush(between first: Dot, and second: Dot, of key: ObjectKey) -> Bool {
         guard let from = fact(key, first)?.stamp, let to = fact(key, second)?.stamp else {

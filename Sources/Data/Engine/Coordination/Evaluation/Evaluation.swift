@@ -86,7 +86,7 @@ enum Evaluator {
                 return .reply(
                     .error(CommandFailure.replyTooLarge(sizeMax: sizeMax).text), isFound: true)
             }
-            return .reply(isLive ? .bulk(object.encoded()) : .null, isFound: isLive)
+            return .reply(isLive ? .bulk(object.inLevel4Form.encoded()) : .null, isFound: isLive)
         case .version: return .reply(version(&cached, as: shown, &context))
         case .idleTime: return .reply(idleTime(&cached, context.now))
         case .fencingToken(let value):
@@ -114,7 +114,7 @@ enum Evaluator {
                 input.nowMs = evaluationMs(request.operation, &cached, as: shown, context.now)
             }
             if context.feed.tracks, input.exists, request.operation.kind == .read {
-                context.noteRead(of: cached.key, lasting: (shown?.object ?? cached.object).lifetime)
+                context.noteRead(of: cached.key, shown?.object ?? cached.object)
             }
             if request.kind == .streamedRead, let handle = beginStreaming(request, input, &context)
             {

@@ -73,7 +73,7 @@ extension Coordination {
         }
         let stored = StoredWrite(
             record: record, reply: reply, needs: needs, size: size, unreached: unreached,
-            isOverwrite: mutation.isOverwrite)
+            isOverwrite: mutation.isOverwrite(at: context.routing.featureLevel))
         send(stored, for: command, handle, replicas, &store, &context)
     }
 
@@ -172,7 +172,7 @@ extension Coordination {
         }
         if !remoteWrites.isEmpty, noteInRegions(id, isStored: true, by: node, &context) { return }
         let isPlain = !hasReported && node != context.routing.node
-        let hasFallbacks = writes.rounds.look(id) { $0?.fallbacks.isEmpty == false }
+        let hasFallbacks = writes.rounds.update(id) { $0.fallbacks.isEmpty } == false
         let counts = !hasFallbacks || countIfFallback(node, in: id, &context)
         updateWrite(id, &store, &context) { round in
             guard let place = round.place(of: node) else { return .none }

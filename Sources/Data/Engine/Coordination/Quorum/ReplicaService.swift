@@ -126,7 +126,7 @@ struct ReplicaService: Sendable {
         let isYoung = sinceNs != 0 && store.mayHaveChanged(handle, sinceNs: sinceNs, &context)
         if isYoung || store.withObject(handle, { $0.fingerprint != fingerprint }),
             BackgroundRequestKind(of: id) != .expiry
-                || !store.confirmsExpiry(of: handle, atMs: fingerprint)
+                || !store.confirmsExpiry(of: handle, word: fingerprint)
         {
             answer = .differs(id: id, record: record(for: id, fingerprint, handle, &store, context))
         }

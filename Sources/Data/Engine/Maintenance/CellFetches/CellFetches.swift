@@ -166,7 +166,7 @@ struct CellFetches: MaintenanceJob {
             if context.routing.flushStamp > .zero {
                 object.dropEntries(upTo: context.routing.flushStamp)
             }
-            _ = repair.object.merge(object)
+            _ = context.merge(object, into: &repair.object)
         }
         guard let copied, !copied.isCorrupt, !earlier.isCorrupt,
             context.clock.accepts(copied.latestStamp, context.now)

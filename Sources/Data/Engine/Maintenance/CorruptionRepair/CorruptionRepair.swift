@@ -216,7 +216,7 @@ struct CorruptionRepair: MaintenanceJob {
                 repair.copies += 1
                 if isNear { repair.missingNear -= 1 }
                 if object.cellGeneration == nil {
-                    _ = repair.object.merge(object)
+                    _ = context.merge(object, into: &repair.object)
                 } else {
                     repair.outlines.append((response.node, object.context))
                 }

@@ -7,7 +7,8 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Publishes `expired` for keys whose home is this node, once the other replicas have confirmed it.
+/// Publishes `expired` and `hexpired` for keys whose home is this node, once the other replicas
+/// have confirmed the expiry.
 ///
 /// The home may have missed a write that extended the TTL, or that replaced or deleted the key. A
 /// replica agrees if it has seen the same expiry, or knows no write that the expired copy lacked.
@@ -22,6 +23,11 @@ struct ExpiryEvents: MaintenanceJob {
         var hasInvalidated = false
 
         var key: ObjectKey { copy.expiry.key }
+
+        var events: [KeyEvent] {
+            if copy.endsWithFields { return [.fieldsExpired, .deleted] }
+            return copy.expiry.isOfFields ? [.fieldsExpired] : [.expired]
+        }
     }
 
     /// Healthy replicas respond within a tick.
@@ -99,7 +105,7 @@ struct ExpiryEvents: MaintenanceJob {
         _ context: inout ShardContext
     ) {
         // A needless invalidation is harmless, so tracking alone needs no confirmation.
-        guard context.feed.events.contains(.expired) else {
+        guard !context.feed.wanted(check.events).isEmpty else {
             return end(check, isConfirmed: false, &store, &context)
         }
         // No key expires while a transaction holds it. Once it is written, that one has ended.
@@ -154,7 +160,7 @@ struct ExpiryEvents: MaintenanceJob {
         let id = requests.issue(
             check, to: asked, deadlineNs: context.deadlineNs(timeoutMs: Self.timeoutMs))
         let message = PeerMessage.check(
-            id: id, key: PeerKey(check.key), fingerprint: check.copy.expiry.atMs,
+            id: id, key: PeerKey(check.key), fingerprint: check.copy.expiry.word,
             patienceMs: Self.timeoutMs)
         for node in asked { context.send(message, to: node, about: replicas) }
     }
@@ -184,9 +190,8 @@ struct ExpiryEvents: MaintenanceJob {
         guard check.missing <= 0 else { return postpone(check, &context) }
         // This node may have stored a write from before the expiry since it found that.
         let own = store.peek(check.key).map { store.copy(of: $0) }
-        let atMs = check.copy.expiry.atMs
-        let isAverted =
-            own.map { $0.latestStamp.wallMs < atMs && $0.isLive(nowMs: atMs + 1) } ?? false
+        let expiry = check.copy.expiry
+        let isAverted = own.map { expiry.isAverted(in: $0, liveAtMs: expiry.atMs + 1) } ?? false
         end(
             check, isConfirmed: !isAverted && check.copy.latestStamp > context.routing.flushStamp,
             &store,
@@ -210,7 +215,7 @@ struct ExpiryEvents: MaintenanceJob {
         invariant(bytes >= 0, "an expiry was decided twice")
         let isRetracted = store.expiries.undecided.remove(check.copy.expiry) == nil
         guard !isRetracted, isConfirmed || !check.hasInvalidated else { return }
-        let events = isConfirmed ? context.feed.wanted([.expired]) : []
+        let events = isConfirmed ? context.feed.wanted(check.events) : []
         emit(events, of: check.key, &context)
     }
 

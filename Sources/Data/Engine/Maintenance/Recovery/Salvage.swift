@@ -32,7 +32,8 @@ public enum Salvage {
         guard object.cellGeneration == nil, other.cellGeneration == nil else {
             return object.context.includes(other.context) ? own : found
         }
-        _ = object.merge(other)
+        // The directory may be of an earlier level.
+        _ = object.mergeAtLevel4(other, nowMs: nil)
         return object.encoded()
     }
 

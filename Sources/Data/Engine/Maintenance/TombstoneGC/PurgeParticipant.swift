@@ -147,7 +147,7 @@ struct PurgeParticipant: Sendable {
                 if tombstone.livesOn {
                     store.retireDeparted(handle: handle, &context)
                 } else {
-                    store.purge(handle: handle, &context)
+                    store.purgeOrDropTTL(handle: handle, &context)
                 }
                 store.advanceWatermark(of: partition, to: ms, &context)
             }

@@ -5,26 +5,36 @@ internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Knows in which partitions this node may retire the actors of its earlier runs.
+/// Knows in which partitions this node may retire the actors of its earlier runs, and which marks
+/// of removals it may reclaim.
 ///
 /// A purge round proves that all replicas have every write from before it began. The second round
 /// that ends during this run has begun during it, and so after the last write of those actors.
 struct ActorRetirement: Sendable {
-    /// The partitions with collections that many actors have written. Their leaders run rounds even
-    /// without tombstones. Looked up and never iterated, like `proofs`.
+    /// The partitions with collections that many actors have written, or that have marks. Their
+    /// leaders run rounds even without tombstones. Looked up and never iterated, like `proofs`.
     var aged: Set<PartitionID> = []
     /// The topology that the proofs are for.
     private var epoch: UInt64 = 0
-    private var proofs: [PartitionID: (firstWatermarkMs: UInt64, isComplete: Bool)] = [:]
+    /// The watermarks of the last round, and of the one before it or 0.
+    private var proofs: [PartitionID: (lastMs: UInt64, stableMs: UInt64)] = [:]
 
     mutating func noteRound(of partition: PartitionID, watermarkMs: UInt64, _ routing: Routing) {
         if exchange(&epoch, with: routing.epoch) != routing.epoch { proofs = [:] }
-        let first = proofs[partition]?.firstWatermarkMs ?? watermarkMs
-        proofs[partition] = (first, watermarkMs > first)
+        let lastMs = proofs[partition]?.lastMs ?? 0
+        if watermarkMs > lastMs { proofs[partition] = (watermarkMs, lastMs) }
     }
 
     func isProven(_ partition: PartitionID, _ routing: borrowing Routing) -> Bool {
-        epoch == routing.epoch && proofs[partition]?.isComplete == true
+        epoch == routing.epoch && proofs[partition]?.stableMs ?? 0 > 0
+    }
+
+    /// Every replica had the events up to this time before the last round began. So that round has
+    /// brought this replica all writes that were concurrent with them.
+    @inline(__always)
+    func stableMs(of key: ObjectKey, _ routing: borrowing Routing) -> UInt64 {
+        guard !proofs.isEmpty, epoch == routing.epoch else { return 0 }
+        return proofs[routing.partition(of: key)]?.stableMs ?? 0
     }
 
     /// Retires actors of a collection that this node is about to write, after a read of a majority.

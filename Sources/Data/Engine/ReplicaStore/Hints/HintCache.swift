@@ -26,7 +26,7 @@ struct HintCache: Sendable {
         /// The merge of all copies.
         func merged(_ context: inout ShardContext) -> Object {
             var object = Object()
-            for copy in copies { _ = object.merge(copy.object, nowMs: context.expiredMs) }
+            for copy in copies { _ = context.merge(copy.object, into: &object) }
             object.expire(nowMs: context.ttlClockMs)
             return object
         }

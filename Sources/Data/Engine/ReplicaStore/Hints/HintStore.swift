@@ -219,7 +219,7 @@ struct HintStore: Sendable {
             write(record, key, patchName: name, target, partition, &context)
             patches.note(key.position, for: target)
             enforceBounds(&context)
-        } else if let merged = merge(object, record, into: key, target, nowMs: context.expiredMs) {
+        } else if let merged = merge(object, record, into: key, target, context) {
             context.counters.hintsStored += 1
             write(merged, key, target, partition, &context)
             enforceBounds(&context)
@@ -235,14 +235,14 @@ struct HintStore: Sendable {
     /// hint includes the object already.
     private mutating func merge(
         _ object: Object, _ record: [UInt8], into key: ObjectKey, _ target: NodeNumber,
-        nowMs: UInt64
+        _ context: borrowing ShardContext
     ) -> [UInt8]? {
         cache.update(key) { entry -> [UInt8]? in
             guard let index = entry.copies.firstIndex(where: { $0.target == target }) else {
                 entry.copies.append(HintCache.Copy(target: target, object: object, size: 0))
                 return record
             }
-            guard entry.copies[index].object.merge(object, nowMs: nowMs) else { return nil }
+            guard context.merge(object, into: &entry.copies[index].object) else { return nil }
             let merged = entry.copies[index].object
             return merged == object ? record : merged.encoded()
         } ?? nil

@@ -37,7 +37,8 @@ extension ReplicaStore {
         }
         guard spill?.isCorrupt != true else { return nil }
         if context.usesPages,
-            object.context.replacedActorCount >= context.settings.replacedActorsMax
+            object.hasMarks
+                || object.context.replacedActorCount >= context.settings.replacedActorsMax
         {
             retirement.aged.insert(context.routing.partition(of: key))
         }

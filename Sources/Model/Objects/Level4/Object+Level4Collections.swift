@@ -1,7 +1,42 @@
 internal import MartletCausality
 internal import MartletEssentials
 
+// The part of `mergeAtLevel4` that concerns collections.
+
 extension Object {
+    /// This object as if it had been deleted when its collection expired; nil unless `other` has
+    /// written elements since then without continuing the collection's life.
+    ///
+    /// A plain merge would expire the new elements, or revive the old ones.
+    func withoutExpiredCollection(beside other: Object, nowMs: UInt64) -> Object? {
+        guard let theirs = other.collections, shownIndex != nil,
+            let endMs = deadlineMs, endMs <= nowMs, other.isLive(nowMs: nowMs)
+        else { return nil }
+        let lastSet = entries.lazy.filter { !$0.hasContent }.map(\.stamp).max() ?? .zero
+        func isLate(_ event: WriteEvent) -> Bool {
+            event.stamp.wallMs >= endMs && event.stamp > lastSet
+        }
+        guard theirs.containsEvent(where: { isLate($0) && !context.contains($0.dot) }) else {
+            return nil
+        }
+        if theirs.containsEvent(where: { context.contains($0.dot) }) {
+            // It is the same collection, and the other side may have extended its TTL.
+            var merged = self
+            _ = merged.join(other, resolvesSpans: false)
+            guard !merged.isLive(nowMs: nowMs) else { return nil }
+        }
+        var rest = self
+        rest.dropEntries()
+        // A plain merge may have put late elements here already. Timestamps that were ahead of the
+        // clock when the TTL was set do not identify them.
+        if lastSet.wallMs < endMs {
+            rest.collections = collections
+            rest.collections?.removeAll { !isLate($0) }
+            rest.collections?.isExpired = false
+        }
+        return rest
+    }
+
     /// This object without the expired hash fields that `other` has written after their expiry,
     /// concurrently; nil if there are none. The sweep would have removed them in the same way.
     ///

@@ -1,7 +1,7 @@
 internal import MartletCausality
 internal import MartletEssentials
 
-// Expiry and increments that have not seen it.
+// Expiry and increments that have not seen it, below feature level 5, where TTLs have no spans.
 //
 // An expiry deletes a key without an event, and the expired entries stay until they are purged. An
 // increment at a replica that has them supersedes them. An increment at a replica that does not,
@@ -13,12 +13,18 @@ internal import MartletEssentials
 // The contexts can, but only before they are joined. So the decision is part of the merge.
 
 extension Object {
-    /// Like `merge(_:)`, but an expired side counts as deleted for increments of the other side
-    /// that were made after the deadline without having seen it.
+    /// Like `merge(_:)`, but it stores no span. Instead an expired side counts as deleted for
+    /// increments of the other side that were made after the deadline without having seen it.
+    /// That is not associative.
     ///
     /// The result is the plain merge without the expired entries. Its context contains them, so it
     /// supersedes them at every replica that it reaches, whichever merge that replica uses.
-    public mutating func merge(_ other: Object, nowMs: UInt64) -> Bool {
+    ///
+    /// - Parameter nowMs: nil to delete nothing.
+    public mutating func mergeAtLevel4(_ other: Object, nowMs: UInt64?) -> Bool {
+        // Another node has reached level 5 before this one.
+        if hasSpans || other.hasSpans { return merge(other) }
+        guard let nowMs else { return join(other, resolvesSpans: false) }
         guard collections != nil else { return mergeKeys(other, nowMs: nowMs) }
         let theirs = other.withoutExpiredFields(beside: self, nowMs: nowMs)
         // The two are concurrent then, so the merge reports a change.
@@ -27,10 +33,14 @@ extension Object {
     }
 
     private mutating func mergeKeys(_ other: Object, nowMs: UInt64) -> Bool {
-        if let rest = other.withoutExpired(beside: self, nowMs: nowMs) { return merge(rest) }
-        guard let rest = withoutExpired(beside: other, nowMs: nowMs) else { return merge(other) }
+        if let rest = other.withoutExpired(beside: self, nowMs: nowMs) {
+            return join(rest, resolvesSpans: false)
+        }
+        guard let rest = withoutExpired(beside: other, nowMs: nowMs) else {
+            return join(other, resolvesSpans: false)
+        }
         self = rest
-        _ = merge(other)
+        _ = join(other, resolvesSpans: false)
         return true
     }
 
@@ -62,7 +72,7 @@ extension Object {
         if expired.contains(where: other.continues) {
             // The other side may have extended the life of this very value.
             var merged = self
-            _ = merged.merge(other)
+            _ = merged.join(other, resolvesSpans: false)
             guard !merged.isLive(nowMs: nowMs) else { return nil }
         }
         var rest = self
@@ -86,5 +96,16 @@ extension Object {
                 || own.dot.actor == entry.dot.actor && own.share != nil
                     && own.share?.start == entry.share?.start
         }
+    }
+}
+
+extension Mutation {
+    /// Creating a key as 0 prepares it for increments, and must not undo those that another region
+    /// has made meanwhile. Any other `SET NX` is a plain `SET`.
+    static func startsCounterAtLevel4(_ value: [UInt8]) -> Bool { value.elementsEqual("0".utf8) }
+
+    public var isOverwriteAtLevel4: Bool {
+        guard case .assign(let value, _, ifAbsent: true) = self else { return isOverwrite }
+        return !Self.startsCounterAtLevel4(value)
     }
 }

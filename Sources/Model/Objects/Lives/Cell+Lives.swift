@@ -1,0 +1,69 @@
+internal import MartletCausality
+internal import MartletEssentials
+
+// The lives of a hash field: see `Life`.
+
+extension Cell {
+    var hasTTL: Bool { entries.contains(where: \.isExpiry) }
+
+    /// Whether a TTL of it has a span that is stored.
+    var hasSpans: Bool { entries.contains { !$0.span.isImplicit } }
+
+    /// The last life with content. A TTL counts if it was set for the winning assignment, or has
+    /// ended before that.
+    var life: Life {
+        guard hasTTL else { return .unlimited }
+        let winner = winner
+        let latest = entries.reduce(Timestamp.zero) { $1.isContent ? max($0, $1.stamp) : $0 }
+        return Life(containing: latest, among: entries.indices) { index in
+            guard case .expiry(let deadlineMs, let subject, var span) = entries[index].role else {
+                return nil
+            }
+            if span.isImplicit { span.until = TTLSpan.end }
+            let counts = subject == winner?.identity ?? 0 || span.until < winner?.stamp ?? .zero
+            return counts ? (span, deadlineMs) : nil
+        }
+    }
+
+    /// The cell without its earlier lives; nil if it has none.
+    var withoutEarlierLives: Cell? {
+        guard hasSpans, life.cut != nil else { return nil }
+        var cell = self
+        cell.dropEarlierLives(nil)
+        return cell
+    }
+
+    /// - Parameter write: see `remove`.
+    mutating func dropEarlierLives(_ write: Write?) {
+        // Without the old winner, the TTLs that were set for another count.
+        while let cut = life.cut {
+            remove(write) { $0.stamp <= cut || !$0.span.isImplicit && $0.span.until <= cut }
+        }
+    }
+
+    /// Makes the TTLs cover an increment. Those without a span do so anyway.
+    mutating func extendSpans(to stamp: Timestamp) {
+        updateSpans { span, _ in if !span.isImplicit { span.until = max(span.until, stamp) } }
+        omitImplicitSpans()
+    }
+
+    /// See `Object.resolveImplicitSpans`.
+    mutating func resolveImplicitSpans() {
+        updateSpans { span, implied in if span.isImplicit { span = implied } }
+    }
+
+    mutating func omitImplicitSpans() {
+        updateSpans { span, implied in if span == implied { span = .implicit } }
+    }
+
+    mutating func updateSpans(_ update: (inout TTLSpan, _ implied: TTLSpan) -> Void) {
+        let latest = entries.reduce(Timestamp.zero) { max($0, $1.stamp) }
+        for index in entries.indices {
+            guard case .expiry(let deadlineMs, let subject, var span) = entries[index].role else {
+                continue
+            }
+            update(&span, TTLSpan(since: .zero, deadlineMs: deadlineMs, covering: latest))
+            entries[index].role = .expiry(deadlineMs: deadlineMs, subject: subject, span: span)
+        }
+    }
+}
