@@ -17,8 +17,8 @@ enum ArbiterEvent {
     case timedOut
 }
 
-/// `ordered` mode without majorities: below feature level 5, while a majority of a key's primaries
-/// is gone, and for the watched keys of a slot transaction.
+/// `ordered` mode without majorities: below feature level 5, and while a majority of a key's
+/// primaries is gone.
 ///
 /// A round asks every responsive holder for a lock, and continues without those that fail or stay
 /// silent. Its command is stored before it is sent, and the locks are released behind that write.

@@ -17,8 +17,9 @@ extension Coordination {
     func locksMajority(
         _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
     ) -> Bool {
-        guard context.usesMajorities(replicas), request.kind != .watch,
-            replies.transactions.keptLocks(on: request.key) == nil
+        guard context.usesMajorities(replicas),
+            // The commands of a slot transaction run under the locks that it keeps.
+            request.kind == .begin || replies.transactions.keptLocks(on: request.key) == nil
         else { return false }
         return context.isOrdered(request.key) || request.operation.alwaysLocks
     }
@@ -66,7 +67,8 @@ extension Coordination {
         }
         // A transaction then survives the loss of one lock, and every coordinator knows of it.
         let locksAll =
-            request.kind == .begin || request.operation.mayBeRedundant || levelSwitch != nil
+            request.kind == .begin || request.kind == .watch || request.operation.mayBeRedundant
+            || levelSwitch != nil
         if locksAll {
             places = places.union(
                 candidates.intersection(context.routing.peers(in: replicas, asFitAs: .noSpace)))

@@ -227,8 +227,10 @@ extension Coordination {
         }
         var (hasWritten, lastWrite, isProposed) = (!isReplicated, UInt64(0), false)
         if result.isOfMajority {
+            let isKept = replies.transactions.keptLocks(on: queues[result.queue].key) != nil
             isProposed =
-                isUsable && runUnderMajority(result, isReplicated: isReplicated, &store, &context)
+                isUsable && !isKept
+                && runUnderMajority(result, isReplicated: isReplicated, &store, &context)
             unassignLanes(of: result.queue)
         } else {
             forEachServedLane(of: result.queue) { this, lane in
@@ -292,7 +294,7 @@ extension Coordination {
             }
             var shown = result.shown
             if queues[id].command.request.kind == .watch {
-                guard !result.isOfMajority else { return }
+
                 // A watched key's version must include what the lock's last holder has written.
                 shown = nil
                 replies.transactions.keep(result.heldLocks, on: queues[result.queue].key)
