@@ -1,4 +1,5 @@
 import Foundation
+import MartletEssentials
 import MartletInjection
 import MartletRESP
 import MartletRecords
@@ -271,6 +272,51 @@ private enum CounterExamples {
             #expect(reply.summary.contains("NOQUORUM"))
             #expect(reply.errorLine?.outcome == .notDone)
         }
+    }
+
+    /// Such a block runs as a slot transaction. The two coordinators cannot both reach `third`.
+    @Test(arguments: 1...3)
+    func `a watched block with DGET and an INCR take turns`(third: Int) throws {
+        let stage = try StagedCluster()
+        let pair = stage.nodes.filter { $0 != third }
+        stage.cut(pair[1], from: [third])
+        var random = SeededRandom(seed: 1)
+        for key in (0..<40).map({ "k\($0)" }) {
+            let watcher = try stage.send("WATCH \(key)", at: pair[0])
+            stage.hold(from: stage.nodes, to: stage.nodes)
+            try stage.test.send("MULTI; SET \(key) 10; DGET \(key); EXEC", on: watcher)
+            let increment = try stage.send("INCR \(key)", at: pair[1])
+            for _ in 0..<60 {
+                stage.pass(
+                    from: [.random(in: 1...3, using: &random)],
+                    to: [.random(in: 1...3, using: &random)])
+            }
+            stage.releaseAll()
+            let sum = try stage.reply(increment)
+            let isDiscarded = try stage.test.replies(watcher).last == .nullArray
+            #expect(sum == (isDiscarded ? "1" : "11"))
+            #expect(try stage.ask("GET \(key)", at: pair[0]) == sum)
+        }
+    }
+
+    @Test func `KEYS passes over a hung node`() throws {
+        let test = try SessionCluster(nodes: 5) { $0.hasDetectors = false }
+        try test.ask("SET k v")
+        test.cluster.pause(5)
+        let startNs = test.cluster.timeNs
+        #expect(try test.ask("KEYS *").strings == ["k"])
+        #expect(test.cluster.timeNs - startNs < 1_000_000_000)
+    }
+
+    @Test(arguments: 0..<3)
+    func `a forwarded read outwaits a transaction beside a hung replica`(place: Int) throws {
+        let test = try SessionCluster(nodes: 5) { $0.hasDetectors = false }
+        let replicas = test.replicas("k")
+        let others = (1...5).filter { !replicas.contains($0) }
+        try test.send("[SET k v, SET other v, SLEEP 1500]", at: others[0])
+        test.cluster.wait(ms: 100)
+        test.cluster.pause(replicas[place])
+        #expect(try !test.ask("GET k", at: others[1]).isError)
     }
 
     /// It has a locking round, but makes no proposal.

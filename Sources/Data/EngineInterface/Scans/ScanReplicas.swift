@@ -45,6 +45,24 @@ public struct ScanReplicas: Sendable {
         return untried.remove(at: index)
     }
 
+    /// Another replica to ask beside a slow one; nil if none can take its place.
+    mutating func next(beside slow: NodeNumber) -> NodeNumber? {
+        let unmet = quorums.filter {
+            $0.nodes.contains(slow) && $0.count(among: answered) < $0.needed
+        }
+        guard inFlight.contains(slow),
+            let index = untried.firstIndex(where: { node in
+                unmet.contains { $0.nodes.contains(node) }
+            })
+        else { return nil }
+        inFlight.append(untried[index])
+        return untried.remove(at: index)
+    }
+
+    mutating func askLast(where isSlow: (NodeNumber) -> Bool) {
+        untried = untried.filter { !isSlow($0) } + untried.filter(isSlow)
+    }
+
     public mutating func noteResponse(from node: NodeNumber, hasSucceeded: Bool) {
         inFlight.removeAll { $0 == node }
         if hasSucceeded { answered.append(node) }

@@ -17,6 +17,8 @@ public struct ScanRound: Sendable {
         case told(ScanAnswer, by: NodeNumber)
         /// The reply to `PageScan.probe` for a disputed key.
         case looked(at: [UInt8], Reply)
+        /// A replica has not responded for a while.
+        case slow(NodeNumber)
     }
 
     public enum Effect: Sendable, Equatable {
@@ -70,6 +72,11 @@ public struct ScanRound: Sendable {
         replicas = ScanReplicas(quorums, asking: nodes)
     }
 
+    /// Call before `begin`.
+    public mutating func askLast(where isSlow: (NodeNumber) -> Bool) {
+        replicas.askLast(where: isSlow)
+    }
+
     public mutating func begin(into effects: inout [Effect]) {
         guard let short = replicas.unattainable else { return ask(into: &effects) }
         let count = short.count(among: replicas.untried)
@@ -83,13 +90,19 @@ public struct ScanRound: Sendable {
         switch event {
         case .told(let answer, let node): noteAnswer(answer, by: node, into: &effects)
         case .looked(let key, let reply): noteAnswer(key, reply, into: &effects)
+        case .slow(let node):
+            if merged == nil, let other = replicas.next(beside: node) {
+                effects.append(request(to: other))
+            }
         }
     }
 
     private mutating func ask(into effects: inout [Effect]) {
-        while let node = replicas.next() {
-            effects.append(node == own ? .read : .ask(node, scan.arguments(of: shares[node])))
-        }
+        while let node = replicas.next() { effects.append(request(to: node)) }
+    }
+
+    private func request(to node: NodeNumber) -> Effect {
+        node == own ? .read : .ask(node, scan.arguments(of: shares[node]))
     }
 
     private mutating func noteAnswer(

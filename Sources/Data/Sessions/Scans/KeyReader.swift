@@ -17,7 +17,11 @@ public final class KeyReader {
     private static let standingPauseMs: UInt64 = 2
     /// Runs of partitions that one page goes through: most have few keys, or none.
     private static let runsMax = 64
+    /// How long a replica that was slow is asked last.
+    private static let avoidanceNs: UInt64 = 5_000_000_000
 
+    /// Looked up and never iterated.
+    private var slowUntilNs: [NodeNumber: UInt64] = [:]
     private unowned let desk: ClientDesk
     private var host: any ClientHost { desk.host }
 
@@ -58,10 +62,11 @@ public final class KeyReader {
                 self?.readAll(scan, caller, retry: retry, done: done)
             }
         }
-        let round = ScanRound(scan, caller.consistency, desk.rules, own: host.number, host.topology)
+        var round = ScanRound(scan, caller.consistency, desk.rules, own: host.number, host.topology)
         {
             host.canReach($0)
         }
+        round.askLast { slowUntilNs[$0] ?? 0 > desk.loop.now.monotonicNs }
         let retry = retry ?? makeRetry()
         ScanTask(round, caller, desk) { [weak self] answer in
             guard let self, case .failed(let reply) = answer else { return done(answer) }
@@ -70,6 +75,10 @@ public final class KeyReader {
             }
             if !isRepeated { done(answer) }
         }.begin()
+    }
+
+    func noteSlow(_ node: NodeNumber) {
+        slowUntilNs[node] = desk.loop.now.monotonicNs + Self.avoidanceNs
     }
 
     private func makeRetry() -> ScanRetry {

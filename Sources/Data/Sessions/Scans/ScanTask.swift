@@ -19,6 +19,9 @@ struct ScanCaller {
 ///
 /// Confined to its shard.
 final class ScanTask {
+    /// A replica that takes longer for a page is hedged.
+    private static let slowMs: UInt64 = 250
+
     private var round: ScanRound
     private let caller: ScanCaller
     private weak var desk: ClientDesk?
@@ -54,7 +57,12 @@ final class ScanTask {
                 desk.keyReader.readHeld(round.scan) { self.apply(.told($0, by: self.round.own)) }
             case .ask(let node, let words):
                 let timeoutMs = UInt64(desk.configuration.requestTimeoutMs)
+                let cancel = desk.loop.schedule(afterMs: Self.slowMs) { [weak self] in
+                    self?.desk?.keyReader.noteSlow(node)
+                    self?.apply(.slow(node))
+                }
                 desk.ask(node, words, timeoutMs: timeoutMs) {
+                    cancel()
                     self.apply(.told(ScanAnswer($0), by: node))
                 }
             case .look(let key): probe(key, desk) { self.apply(.looked(at: key, $0)) }

@@ -141,6 +141,7 @@ extension Coordination {
                 stalledPeers.probe(
                     attempt.node, about: queues[forward.entry].command.request.key, &context)
             }
+            if abandonRead(number, forward, &store, &context) { continue }
             if isSlow, forward.inquest == nil, stalledPeers.contains(attempt.node) {
                 abandonStep(number, of: forward.entry, at: attempt.node, &store, &context)
             }
@@ -158,7 +159,31 @@ extension Coordination {
         }
     }
 
-    /// Lets a transaction go on without a stalled node, as if its connection had broken.
+    /// Ends a read's attempt at a stalled node, and returns whether it had one. While that is in
+    /// flight the read is not sent again, also if its other coordinator asks for more time.
+    private mutating func abandonRead(
+        _ number: UInt64, _ forward: ForwardRequest, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard forward.earlier != nil || !stalledPeers.isEmpty,
+            case let request = queues[forward.entry].command.request,
+            request.operation.kind == .read, !request.isTransactionStep,
+            !context.routing.access(to: request.key).isLogged
+        else { return false }
+        for case let attempt? in [forward.earlier, forward.last]
+        where context.now.monotonicNs >= attempt.atNs + StalledPeers.silenceNs {
+            stalledPeers.probe(attempt.node, about: request.key, &context)
+            let replicas = context.routing.replicas(of: request.key)
+            guard stalledPeers.contains(attempt.node),
+                replicas.isMajority(context.routing.peers(in: replicas, asFitAs: .noSpace))
+            else { continue }
+            noteFailure(of: number, at: attempt.node, nil, &store, &context)
+            return true
+        }
+        return false
+    }
+
+    /// Lets a transaction continue without a stalled node, as if its connection had broken.
     private mutating func abandonStep(
         _ number: UInt64, of entry: EntryID, at node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
