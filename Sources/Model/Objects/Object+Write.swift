@@ -11,17 +11,16 @@ extension Object {
         rules: WriteRules = .level4
     ) {
         let isDiscarded = collections != nil && discardsQueue(mutation)
+        var write = Write(event: WriteEvent(dot: dot, stamp: stamp), nowMs: nowMs, rules: rules)
         if case .assign(let bytes, let change, false) = mutation {
             let deadline = deadline(after: change, nowMs: nowMs)
-            replaceAll(
+            if collections != nil { removeElements(except: nil, write) }
+            replaceEntries(
                 by: Entry(dot: dot, stamp: stamp, content: .register(bytes), deadline: deadline))
         } else {
-            var rules = rules
             // Another node has reached level 5 before this one.
-            if !rules.hasSpans, hasSpans { rules.hasSpans = true }
-            apply(
-                mutation,
-                Write(event: WriteEvent(dot: dot, stamp: stamp), nowMs: nowMs, rules: rules))
+            if !rules.hasSpans, hasSpans { write.rules.hasSpans = true }
+            apply(mutation, write)
         }
         if isDiscarded { noteDiscard(at: dot) }
         collections?.isExpired = false
@@ -101,13 +100,13 @@ extension Object {
     }
 
     @inline(__always)
-    private mutating func replaceAll(by entry: Entry) {
-        if entries.count == 1, collections == nil {
+    private mutating func replaceEntries(by entry: Entry) {
+        if entries.count == 1 {
             cover(entries[0])
             entries[0] = entry
         } else {
-            dropEntries()
-            entries.append(entry)
+            for old in entries { cover(old) }
+            entries = InlineFirst([entry])
         }
     }
 
@@ -119,7 +118,6 @@ extension Object {
         entry.isConditional = write.rules.hasSpans
         entry.isCausal = !write.rules.hasSpans && Mutation.startsCounterAtLevel4(bytes)
         removeValue(write, isDeletion: false)
-        collections?.tables = []
         insert(entry)
     }
 
@@ -151,10 +149,9 @@ extension Object {
         let (dot, stamp) = (write.event.dot, write.event.stamp)
         guard isLive(nowMs: write.nowMs), collections == nil || shownIndex == nil else {
             removeValue(write, isDeletion: false)
-            collections?.tables = []
             return begin(amount, write.event)
         }
-        collections?.tables = []
+        if collections != nil { removeElements(except: nil, write) }
         let own = entries.firstIndex { entry in
             entry.dot.actor == dot.actor && entry.share.map { !$0.isExpired } ?? false
         }
@@ -183,7 +180,7 @@ extension Object {
     private mutating func fold(_ amount: Amount, _ write: Write) {
         let base = visible(nowMs: write.nowMs).flatMap { try? FixedDecimal(parsing: $0.bytes) }
         let total = (base ?? .zero).saturatingSum(amount.decimal)
-        replaceAll(
+        replaceEntries(
             by: Entry(
                 dot: write.event.dot, stamp: write.event.stamp, content: .register(total.text),
                 deadline: deadline(after: .keep, nowMs: write.nowMs), isCausal: true))

@@ -94,7 +94,7 @@ public struct Overwrite: Sendable {
     /// anything else.
     public func withoutCells(_ merged: Object, wasKnown: Bool) -> Object? {
         guard !leavesCells, !wasKnown || merged.entries.contains(where: { $0.dot == dot }),
-            let tables = merged.collections?.tables,
+            let tables = merged.collections?.tables.filter({ !$0.hasOnlyMarks }),
             tables.allSatisfy({ $0.typeEntries.contains { !context.contains($0.dot) } })
         else { return nil }
         var (object, collections) = (merged, Collections())
@@ -133,7 +133,7 @@ public struct Overwrite: Sendable {
         // An element write that had seen the overwrite would have superseded its value.
         var latest: [Dot] = []
         var collections = merged.collections
-        collections?.tables.removeAll { $0.typeEntries.isEmpty && $0.elementCount == 0 }
+        collections?.tables.removeAll(where: \.hasOnlyMarks)
         collections?.forEachEvent { event in
             guard !context.contains(event.dot) else { return }
             if let index = latest.firstIndex(where: { $0.actor == event.dot.actor }) {

@@ -22,5 +22,5 @@ struct Write: Sendable {
     let event: WriteEvent
     /// The time that TTLs are compared with.
     let nowMs: UInt64
-    let rules: WriteRules
+    var rules: WriteRules
 }

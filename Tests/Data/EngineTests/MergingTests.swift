@@ -34,6 +34,7 @@ import Testing
         ("HINCRBY k f 5", "DEL k", "HINCRBY k f 1", "HGET k f", "1"),
         ("ZINCRBY k 5 m; ZADD k 1 other", "ZREM k m", "ZINCRBY k 1 m", "ZSCORE k m", "1"),
         ("INCRBY k 5; EXPIREAT k 99999999999", "DEL k", "INCR k", "EXPIRETIME k", "99999999999"),
+        ("HINCRBY k f 5", "DEL k; SADD k x; SET k y; DEL k", "HINCRBY k f 1", "HGET k f", "1"),
         ("PING", "INCRBY k 5", "SET k 100 NX", "GET k", "105"),
     ])
     func `concurrent writes merge`(
@@ -46,6 +47,27 @@ import Testing
             let reply = try test.ask(read, at: node)
             #expect(reply.summary == expected || reply == .double(Double(expected) ?? 0))
         }
+    }
+
+    /// Every cell gets a mark, so the deletion is sent as a patch.
+    @Test func `a DEL that leaves many marks supersedes a write that its coordinator has missed`()
+        throws
+    {
+        let test = try SessionCluster {
+            ($0.mode, $0.consistency) = (.available, Consistency(r: 1, w: 2, timeoutMs: 1000))
+        }
+        try test.ask((0..<100).map { "HINCRBY k f\($0) 1" }.joined(separator: "; "), at: 2)
+        test.cluster.wait(ms: 100)
+        for other in [2, 3] { test.cluster.network.rules[.init(from: other, to: 1)] = .hold }
+        try test.ask("HSET k missed 1", at: 2)
+        for other in [2, 3] {
+            let way = Network.Way(from: other, to: 1)
+            _ = test.cluster.network.takeHeld(way)
+            test.cluster.network.rules[way] = nil
+        }
+        #expect(try test.ask("DEL k", at: 1) == .integer(1))
+        test.cluster.wait(ms: 5000)
+        #expect(try test.ask("HLEN k", at: 2) == .integer(0))
     }
 
     @Test func `a tombstone loses its TTL on all replicas, and is then purged`() throws {

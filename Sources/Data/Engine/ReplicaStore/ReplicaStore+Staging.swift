@@ -79,7 +79,7 @@ extension ReplicaStore {
         if mayRetire, case .edit = mutation {
             retirement.apply(to: &staged.entry.object, of: staged.entry.key, &context)
         }
-        let rules = rules(for: mutation, of: staged.entry.key, isLocked: true, &context)
+        let rules = retirement.rules(for: mutation, on: &staged.entry, isLocked: true, &context)
         staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs, rules: rules)
     }
 
@@ -91,7 +91,8 @@ extension ReplicaStore {
         let last = staged.entry.object.latestDot(of: context.settings.node)
         let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
-        let rules = rules(for: .delete, of: staged.entry.key, isLocked: true, &context)
+        var entry = staged.entry
+        let rules = retirement.rules(for: .delete, on: &entry, isLocked: true, &context)
         return { [settings = context.settings] mutation, result in
             var staged = staged
             staged.record = nil
@@ -182,6 +183,7 @@ extension ReplicaStore {
     mutating func storeNewActor(_ handle: CacheHandle, _ context: inout ShardContext) {
         snapshotBeforeChange(handle)
         renewActor(handle: handle, &context)
+        prune(handle: handle, &context)
         store(handle: handle, &context)
     }
 

@@ -154,7 +154,9 @@ struct ReplicaStore: Sendable {
             if mayRetire, case let key = cache[handle].key {
                 retirement.apply(to: &cache[handle].object, of: key, &context)
             }
-            let rules = rules(for: plain, of: cache[handle].key, isLocked: false, &context)
+            let rules = cache.look(handle) {
+                retirement.rules(for: plain, on: &$0, isLocked: false, &context)
+            }
             cache[handle].object.write(
                 plain, dot: dot, stamp: stamp, nowMs: context.ttlClockMs, rules: rules)
         case .dynamo(let value, let seen):
@@ -162,7 +164,9 @@ struct ReplicaStore: Sendable {
             var covered = seen
             if injected(.putIgnoresContext) { covered = Sighting() }
             if injected(.putCoversUnseen) { covered = cache[handle].object.sighting }
-            let rules = rules(for: .delete, of: cache[handle].key, isLocked: false, &context)
+            let rules = cache.look(handle) {
+                retirement.rules(for: .delete, on: &$0, isLocked: false, &context)
+            }
             cache[handle].object.write(value, seen: covered, dot: dot, stamp: stamp, rules: rules)
             if cache[handle].object.entries.count > 1 { context.counters.siblingsMade += 1 }
         case .probe:
@@ -189,20 +193,6 @@ struct ReplicaStore: Sendable {
         }
         context.work.noteStored(bytes: record.count)
         return (whole ?? record, dot)
-    }
-
-    /// - Parameter isLocked: see `ShardContext.mayRace`.
-    @inline(__always)
-    func rules(
-        for mutation: Mutation, of key: @autoclosure () -> ObjectKey, isLocked: Bool,
-        _ context: inout ShardContext
-    ) -> WriteRules {
-        guard context.routing.featureLevel >= .lives else { return .level4 }
-        // A plain `SET` leaves nothing.
-        if case .assign(_, _, ifAbsent: false) = mutation { return .level5(mayRace: false) }
-        let key = key()
-        let mayRace = context.mayRace(on: key, isLocked: isLocked)
-        return .level5(mayRace: mayRace, stableMs: retirement.stableMs(of: key, context.routing))
     }
 
     @inline(never)
@@ -338,7 +328,7 @@ struct ReplicaStore: Sendable {
     }
 
     /// Prunes the causal context to its bound.
-    private mutating func prune(handle: CacheHandle, _ context: inout ShardContext) {
+    mutating func prune(handle: CacheHandle, _ context: inout ShardContext) {
         let actorsMax = context.settings.contextActorsMax
         guard cache.look(handle, { $0.object.context.actorCount > actorsMax }) else { return }
         if injected(.prunesLiveActors) { cache[handle].object.dropOldestEntry() }

@@ -19,11 +19,14 @@ extension CellTable {
     /// The cells that are elements, or were until their expiry.
     @inline(__always) var elementCount: Int { count - totals.markCount }
 
+    var hasOnlyMarks: Bool { typeEntries.isEmpty && elementCount == 0 }
+
     /// What is left of the table when `write` deletes it; nil for nothing.
     ///
     /// - Parameter cut: no entry that is left may be this old.
     func marksLeft(by write: Write, after cut: Timestamp) -> CellTable? {
         guard type == .hash || type == .sortedSet, count <= Self.markedCountMax else { return nil }
+        if elementCount == 0, totals.latestStamp.wallMs <= write.rules.stableMs { return nil }
         if elementCount == 0, totals.earliestStamp > cut {
             var table = self
             table.setTypeEntries([])

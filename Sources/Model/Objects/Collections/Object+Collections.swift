@@ -114,7 +114,7 @@ extension Object {
             // The losers of a type conflict.
             for entry in entries { cover(entry) }
             entries.removeAll(where: \.hasContent)
-            if collections?.tables.count != 1 { collections?.tables.removeAll { $0.type != type } }
+            if collections?.tables.count != 1 { removeElements(except: type, write) }
         } else {
             let keepsDeadline = type == .hyperLogLog && shown == nil && isLive(nowMs: nowMs)
             create(type, deadlineMs: keepsDeadline ? deadlineMs : nil, write)
@@ -140,8 +140,9 @@ extension Object {
             edits = .sortedSet(members.map { .set($0.member, score: $0.score) })
         case .list(let values):
             create(.list, deadlineMs: deadlineMs, write)
-            guard !values.isEmpty else { return dropEntries() }
-            collections?.tables[0].fill(list: values, event)
+            guard !values.isEmpty else { return removeValue(write, isDeletion: true) }
+            let index = indexOfTable(.list)
+            collections?.tables[index].fill(list: values, event)
             return
         case .stream(let stream): edits = .stream(StreamEdits(stream))
         }
@@ -161,16 +162,28 @@ extension Object {
             ttl.span = TTLSpan(since: event.stamp, deadlineMs: deadlineMs, covering: event.stamp)
         }
         insert(ttl)
-        let table = collections?.table(type) ?? CellTable(type)
+        var tables = collections?.tables ?? []
+        if !tables.contains(where: { $0.type == type }) {
+            tables.insert(CellTable(type), at: tables.count { $0.type.rawValue < type.rawValue })
+        }
         collections = Collections()
-        collections?.tables = [table]
+        collections?.tables = tables
     }
 
-    /// Applies `edits` to the only table.
+    private func indexOfTable(_ type: CollectionType) -> Int {
+        let tables = collections?.tables ?? []
+        guard let index = tables.indices.first(where: { tables[$0].type == type }) else {
+            fatalError("a collection is written before it is created")
+        }
+        return index
+    }
+
+    /// Applies `edits` to the only table with elements.
     private mutating func fill(_ edits: Edits, _ write: Write) {
-        collections?.tables[0].apply(
+        let index = indexOfTable(edits.type)
+        collections?.tables[index].apply(
             edits, write, retiring: context.hasRetiredActors ? context : nil)
-        if collections?.tables[0].hasElements == false { removeValue(write, isDeletion: true) }
+        if collections?.tables[index].hasElements == false { removeValue(write, isDeletion: true) }
     }
 
     // MARK: Merging

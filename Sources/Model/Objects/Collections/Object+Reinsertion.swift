@@ -21,8 +21,7 @@ extension Object {
     }
 
     mutating func vacate(_ write: Write) {
-        let tables = write.rules.mayRace ? collections?.tables ?? [] : []
-        collections?.tables = tables.compactMap { $0.marksLeft(by: write, after: .zero) }
+        removeElements(except: nil, write)
         for entry in entries { cover(entry) }
         entries.removeAll(where: \.hasContent)
     }

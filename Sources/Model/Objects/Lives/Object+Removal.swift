@@ -70,6 +70,18 @@ extension Object {
         collections?.tables = marks
     }
 
+    /// Supersedes the elements of all types but one. Their marks stay, since a concurrent increment
+    /// can make its type the shown one again.
+    mutating func removeElements(except type: CollectionType?, _ write: Write) {
+        guard let tables = collections?.tables,
+            tables.indices.contains(where: { tables[$0].type != type })
+        else { return }
+        collections?.tables = tables.compactMap { table in
+            if table.type == type { return table }
+            return write.rules.mayRace ? table.marksLeft(by: write, after: .zero) : nil
+        }
+    }
+
     /// Every other write to a string brings its own TTL.
     private var mayBeContinued: Bool {
         guard shownIndex == nil, let register = winnerIndex.flatMap({ entries[$0].register })

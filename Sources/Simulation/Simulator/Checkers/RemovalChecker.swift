@@ -19,11 +19,15 @@ final class RemovalChecker: Checker {
     private var latest: [Copy: Object] = [:]
     /// The stored keys of all databases. Their order does not matter.
     private var keys: Set<ObjectKey> = []
+    /// The contexts of all purged copies of a key. Looked up and never iterated.
+    private var purged: [ObjectKey: CausalContext] = [:]
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
         case .stored(let node, let key, let object): noteStore(node, key, object, scene)
-        case .purged(let node, let key, _): latest[Copy(node: node, key: key)] = Object()
+        case .purged(let node, let key, let object):
+            latest[Copy(node: node, key: key)] = Object()
+            purged[key, default: CausalContext()].merge(object.context)
         case .ended(let node): latest = latest.filter { $0.key.node != node }
         case .flushed(let node, let shard, _, _):
             let sharding = scene.cluster.sharding(of: node)
@@ -55,8 +59,13 @@ final class RemovalChecker: Checker {
         // A client's context can bring back the actors of a former member, which are retired again.
         let departed = Set(scene.cluster.nodes.filter(\.isRetired).map(\.number))
         before.retire(before.idleActors(of: departed))
-        // An unverified replica withdraws values that were purged elsewhere, with their dots.
-        if scene.cluster[node].wasFoundRolledBack, scene.isUnverified(key, on: node) {
+        // A replica withdraws entries that were purged elsewhere, with their dots: expired ones
+        // that it has kept beside a later write, and any old value if it was rolled back.
+        var known = purged[key] ?? CausalContext()
+        known.merge(object.context)
+        if known.includes(before.context)
+            || scene.cluster[node].wasFoundRolledBack && scene.isUnverified(key, on: node)
+        {
             _ = before.forgetEntries(untilMs: .max, notIn: object.context)
         }
         let name = scene.cluster[node].name

@@ -15,6 +15,7 @@ extension History {
                 return "sequential commands differ from Redis at \(ms) ms"
             }
         }
+        if let rule = returnedIncrement(Shown(whole, nowMs: nowMs)) { return rule }
         // Timestamps decide what a plain `SET` keeps, and which type is shown.
         let types = Set(events.compactMap(\.writtenType))
         guard leadMs == 0, types.count == 1, !events.contains(where: { $0.command == .set }) else {
@@ -62,6 +63,14 @@ extension History {
         return nil
     }
 
+    private func returnedIncrement(_ shown: Shown?) -> String? {
+        let isBack = events.contains { write in
+            write.command == .increment(shown?.type) && events.contains { $0.removes(write) }
+                && (shown?.values[write.element] ?? 0) & 1 << write.index != 0
+        }
+        return isBack ? "an increment that a removal has seen is back" : nil
+    }
+
     private func brokenExpectation(_ shown: Shown?, _ nowMs: UInt64) -> String? {
         let writes = events.filter(\.command.isWrite)
         let kept = writes.filter { write in !events.contains { $0.removes(write) } }
@@ -69,10 +78,6 @@ extension History {
         func isShown(_ write: Event) -> Bool {
             guard let value = shown?.values[write.element] else { return false }
             return write.isIncrement ? value & 1 << write.index != 0 : true
-        }
-        let removed = writes.filter { write in !kept.contains { $0.index == write.index } }
-        if removed.contains(where: { $0.isIncrement && isShown($0) }) {
-            return "an increment that a removal has seen is back"
         }
         // Without a TTL this is every write, so increments also count into a `SET NX`.
         let late = kept.filter { write in timed.allSatisfy { $0.deadlineMs ?? 0 <= write.nowMs } }
@@ -115,9 +120,10 @@ extension History.Event {
     fileprivate func removes(_ write: Self) -> Bool {
         guard hasSeen(write) else { return false }
         switch command {
-        case .delete: return true
+        case .delete, .set: return true
         case .remove(.list): return write.element == before?.values.keys.min()
-        case .remove, .add(.hash, _), .add(.sortedSet, _): return write.element == element
+        case .remove(let type), .add(let type, _):
+            return write.writtenType == type && write.element == element
         default: return false
         }
     }

@@ -145,7 +145,8 @@ struct WriteRound: InFlight {
         rest: Overwrite.Rest, isUncertain: Bool, leavesValue: Bool
     ) {
         var (rest, isUncertain) = (Overwrite.Rest(), false)
-        guard let written = try? Object(decoding: record),
+        // With marks, the record can be a patch.
+        guard let written = try? Object(headOfSent: record),
             let overwrite = Overwrite(leaving: written, by: coordinator)
         else { return (rest, false, false) }
         let majority = replicas.primaries / 2 + 1

@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
@@ -32,9 +33,25 @@ struct ActorRetirement: Sendable {
     /// Every replica had the events up to this time before the last round began. So that round has
     /// brought this replica all writes that were concurrent with them.
     @inline(__always)
-    func stableMs(of key: ObjectKey, _ routing: borrowing Routing) -> UInt64 {
+    private func stableMs(of key: ObjectKey, _ routing: borrowing Routing) -> UInt64 {
         guard !proofs.isEmpty, epoch == routing.epoch else { return 0 }
         return proofs[routing.partition(of: key)]?.stableMs ?? 0
+    }
+
+    /// - Parameter isLocked: see `ShardContext.mayRace`.
+    @inline(__always)
+    func rules(
+        for mutation: Mutation, on entry: inout CacheEntry, isLocked: Bool,
+        _ context: inout ShardContext
+    ) -> WriteRules {
+        guard context.routing.featureLevel >= .lives else { return .level4 }
+        // A plain `SET` of a string leaves nothing.
+        if case .assign(_, _, ifAbsent: false) = mutation, !entry.object.needsCollections {
+            return .level5(mayRace: false)
+        }
+        return .level5(
+            mayRace: context.mayRace(on: entry.key, isLocked: isLocked),
+            stableMs: stableMs(of: entry.key, context.routing))
     }
 
     /// Retires actors of a collection that this node is about to write, after a read of a majority.
