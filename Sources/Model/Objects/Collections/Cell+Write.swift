@@ -43,8 +43,9 @@ extension HashEdit: CellEdit {
                     .apply(to: &cell, write, order: order)
             }
             run.amount = total
+            if cell.hasTTL { cell.extendSpans(to: write) }
             cell.increment(run, bytes: result, order: order, event)
-            if cell.hasTTL { cell.extendSpans(to: event.stamp) }
+            if cell.hasTTL { cell.omitImplicitSpans() }
         case .setDeadline(_, let deadlineMs):
             if cell.hasContent {
                 cell.setDeadline(deadlineMs, event, hasSpan: write.rules.hasSpans)

@@ -41,10 +41,16 @@ extension Cell {
         }
     }
 
-    /// Makes the TTLs cover an increment. Those without a span do so anyway.
-    mutating func extendSpans(to stamp: Timestamp) {
-        updateSpans { span, _ in if !span.isImplicit { span.until = max(span.until, stamp) } }
-        omitImplicitSpans()
+    /// Makes the running TTLs cover an increment that is about to be added, and no others.
+    mutating func extendSpans(to write: Write) {
+        if write.rules.hasSpans { resolveImplicitSpans() }
+        for index in entries.indices {
+            guard case .expiry(let deadlineMs, let subject, var span) = entries[index].role,
+                !span.isImplicit, deadlineMs ?? .max > write.nowMs
+            else { continue }
+            span.until = max(span.until, write.event.stamp)
+            entries[index].role = .expiry(deadlineMs: deadlineMs, subject: subject, span: span)
+        }
     }
 
     /// See `Object.resolveImplicitSpans`.

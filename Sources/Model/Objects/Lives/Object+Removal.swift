@@ -6,11 +6,15 @@ internal import MartletEssentials
 extension Object {
     /// Prepares a live key for a write that continues it: supersedes what is hidden, and makes the
     /// running TTLs cover the write. Its spans must be resolved.
+    ///
+    /// A TTL that has ended is left alone. It would hide the write if a concurrent deletion removed
+    /// the longer TTL that has kept the key alive.
     mutating func continueLife(_ write: Write) {
         let life = life
         dropLives(before: life, write)
         for index in entries.indices
         where entries[index].hasDeadline && life.has(entries[index].span) {
+            guard entries[index].deadlineMs ?? .max > write.nowMs else { continue }
             entries[index].span.until = max(entries[index].span.until, write.event.stamp)
         }
     }
