@@ -139,8 +139,9 @@ final class TransactionJanitor {
 
     private func store(_ commits: [KeyRequest], of id: TransactionID, hasReadAll: Bool) {
         sendAll(commits) { [self] _, failed in
-            guard !failed.isEmpty, failed.allSatisfy({ $0.failure.cause == .lost }) else {
-                return endRecovery(of: id, hasFailed: !failed.isEmpty)
+            guard !failed.isEmpty else { return endRecovery(of: id, hasFailed: false) }
+            guard failed.allSatisfy({ $0.failure.cause == .lost }) else {
+                return storeAtMajority(failed.map(\.request), of: id)
             }
             // These records are patches whose coordinators lack what they build on. If that is
             // still so after a read of all replicas, it was flushed, purged or lost, and no retry
@@ -162,6 +163,18 @@ final class TransactionJanitor {
                 }
             }
         }
+    }
+
+    /// Ends a failed attempt. The keys' quorum may need a lost member, whose removal waits for the
+    /// intents. These go wherever the writes are stored, and the decision stays for the others.
+    private func storeAtMajority(_ commits: [KeyRequest], of id: TransactionID) {
+        var majority = ConsistencyOverride()
+        (majority.quorums.w, majority.quorums.pw, majority.quorums.dw) = (.quorum, .quorum, .quorum)
+        let requests = commits.map {
+            KeyRequest(
+                key: $0.key, operation: $0.operation, consistency: majority, database: $0.database)
+        }
+        desk.batches.send(requests) { [self] _ in endRecovery(of: id, hasFailed: true) }
     }
 
     private func endRecovery(of id: TransactionID, hasFailed: Bool) {
