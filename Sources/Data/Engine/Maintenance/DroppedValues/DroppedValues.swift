@@ -16,6 +16,8 @@ struct DroppedValues: MaintenanceJob {
         /// The replicas that do not have it.
         var tried: [NodeNumber] = []
         var retries = 0
+        /// How often all replicas have been asked.
+        var passes = 0
         var dueNs: UInt64 = 0
 
         var size: Int { value.key.bytes.count + 160 }
@@ -24,6 +26,8 @@ struct DroppedValues: MaintenanceJob {
     /// The value may be large, and in another region.
     private static let timeoutMs: UInt32 = 10_000
     private static let retryNs: UInt64 = 1_000_000_000
+    /// The write may still be on its way to a replica that has not seen the TTL.
+    private static let passesMax = 5
     /// How long a value that no replica has is not searched for again.
     private static let restNs: UInt64 = 600_000_000_000
     /// Requests and loads in flight, and searches that one tick advances.
@@ -83,6 +87,9 @@ struct DroppedValues: MaintenanceJob {
             $0 != context.routing.node && !context.routing.isLost($0) && !search.tried.contains($0)
         }
         guard !untried.isEmpty else {
+            if search.passes + 1 < Self.passesMax {
+                return postpone(Search(value: search.value, passes: search.passes + 1), &context)
+            }
             let dueNs = context.now.monotonicNs + Self.restNs
             return exhausted.append(Search(value: search.value, dueNs: dueNs))
         }
@@ -148,7 +155,8 @@ struct DroppedValues: MaintenanceJob {
     ) {
         var own = store.copy(of: handle)
         guard own.restoreValues(from: copy) else {
-            return ready.append(Search(value: search.value, tried: search.tried + [node]))
+            return ready.append(
+                Search(value: search.value, tried: search.tried + [node], passes: search.passes))
         }
         // If more values are missing, the store reports the key again.
         let refusal = store.merge(
