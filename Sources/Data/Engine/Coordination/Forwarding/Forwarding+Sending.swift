@@ -254,8 +254,11 @@ extension Forwarding {
             if refusal == .noReceipt {
                 forward.mayHaveReceipt = false
             } else if refusal == .locked {
+                // A round on a global key can take longer than one timeout, and serves only the
+                // commands that were there at its start.
+                let ms = max(context.settings.requestTimeoutMs, 100)
                 queues.extendTimeouts(
-                    in: lane, by: max(context.settings.requestTimeoutMs, 100), context.now)
+                    in: lane, by: context.isGlobal(command.request.key) ? 4 * ms : ms, context.now)
             } else if mayRetry {
                 forward.wasLate = true
             } else {

@@ -326,7 +326,7 @@ extension Coordination {
         // With enough responses, a primary has waited for a lock, and a fallback for a response
         // that knows the key.
         let reply =
-            shortfall.answered >= (arePrimaries ? bounded.pr : bounded.r)
+            shortfall.answered >= min(shortfall.required, arePrimaries ? bounded.pr : bounded.r)
             ? replicas.isHeldHere ? CoordinationError.lockTimeout : CoordinationError.unknownKey
             : CoordinationError.noQuorum(
                 shortfall.answered, of: shortfall.required, arePrimaries: arePrimaries,
