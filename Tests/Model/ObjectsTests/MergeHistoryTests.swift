@@ -63,6 +63,30 @@ import Testing
         #expect(count > 1 << depth)
     }
 
+    @Test func `an ended TTL does not hide an increment when the longer one is deleted`() throws {
+        var history = History()
+        history.run(.setIfAbsent(ttl: nil), at: 0)
+        history.run(.setIfAbsent(ttl: 1), at: 1)
+        history.merge(0, into: 2)
+        history.run(.delete, at: 2)
+        history.merge(1, into: 0)
+        history.nowMs += 1
+        history.run(Self.incr, at: 0)
+        #expect(Shown(history.merged, nowMs: history.nowMs)?.values == ["": 8])
+    }
+
+    @Test func `the ended TTL of a removed field does not hide an increment`() throws {
+        var history = History()
+        history.run(Self.hincr, at: 0)
+        history.synchronize()
+        history.run(.remove(.hash), at: 1)
+        history.run(.expireField(1), at: 0)
+        history.synchronize()
+        history.nowMs += 1
+        history.run(Self.hincr, at: 0)
+        #expect(Shown(history.merged, nowMs: history.nowMs)?.values == ["f": 8])
+    }
+
     @Test(arguments: families) func `three commands on three replicas`(family: Family) throws {
         try check(family, depth: 3)
     }

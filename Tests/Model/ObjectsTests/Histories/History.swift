@@ -55,6 +55,10 @@ struct History {
         return true
     }
 
+    mutating func merge(_ sender: Int, into receiver: Int) {
+        replicas[receiver] = replicas[receiver].merging(replicas[sender])
+    }
+
     mutating func synchronize() { replicas = [Object](repeating: merged, count: 3) }
 
     /// Visits this history and all that add up to `depth` commands. Before each command the clock
