@@ -83,7 +83,9 @@ final class TransactionJanitor {
         let room = Self.runningMax - recoveries.count { $0.dueNs == .max }
         let due = recoveries.indices.filter { recoveries[$0].dueNs <= nowNs }.prefix(room)
         for index in due { recoveries[index].dueNs = .max }
-        for id in due.map({ recoveries[$0].id }) { decide(id) }
+        for recovery in due.map({ recoveries[$0] }) {
+            decide(recovery.id, hasFailed: recovery.failures > 0)
+        }
         if !finished.isEmpty, forgetDueNs <= nowNs || desk.isDraining && forgetDueNs < .max {
             forgetSome()
         }
@@ -119,8 +121,11 @@ final class TransactionJanitor {
 
     // MARK: Recovery
 
-    private func decide(_ id: TransactionID) {
-        desk.batches.send([TransactionDecision.propose(nil, for: id)]) { [self] replies in
+    private func decide(_ id: TransactionID, hasFailed: Bool) {
+        var proposal = TransactionDecision.propose(nil, for: id)
+        // A configured dw may need a lost member: see `storeAtMajority`.
+        if hasFailed { proposal.consistency?.quorums.dw = .quorum }
+        desk.batches.send([proposal]) { [self] replies in
             let decision = StepResult.Decision.decode(replies[0])
             guard case .success(.committed(let record)) = decision,
                 let writes = try? TransactionDecision.writes(in: record)
