@@ -55,6 +55,8 @@ struct DotLedger {
     private var proposed: [Writer: [Dot]] = [:]
     /// Those of them that some node has stored. Looked up and never iterated.
     private var storedProposals: Set<Writer> = []
+    /// The proposed dots that no node has stored. Looked up and never iterated.
+    private(set) var unstored: [ObjectKey: [Dot]] = [:]
     private var flushStamps: [UInt64] = []
     /// At index i, the first and last time that a prunable context of the key had more than i
     /// actors. Looked up and never iterated.
@@ -126,6 +128,7 @@ struct DotLedger {
         }
         noteWrite(key, dot, object, origin)
         proposed[writer]?.append(dot)
+        unstored[key, default: []].append(dot)
     }
 
     /// The writes of the node's last proposal have never happened.
@@ -212,6 +215,7 @@ struct DotLedger {
 
     /// A node stores this object, whatever the reason.
     private mutating func noteStore(_ key: ObjectKey, _ object: Object) {
+        unstored[key]?.removeAll(where: object.context.contains)
         for entry in object.context.entries {
             let writer = Writer(key: key, node: entry.actor.node)
             if proposed[writer]?.first.map(object.context.contains) == true {

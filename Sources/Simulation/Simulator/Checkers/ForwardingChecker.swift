@@ -33,7 +33,9 @@ final class ForwardingChecker: Checker {
             return scene.excuse(self, .ambiguousWrite)
         }
         cases += 1
-        for (earlier, later) in zip(dots, dots.dropFirst())
+        // A proposal that no replica has stored, as after its coordinator's crash, has not run.
+        let stored = dots.filter { ledger.unstored[operation.key]?.contains($0) != true }
+        for (earlier, later) in zip(stored, stored.dropFirst())
         where earlier.actor.node != later.actor.node {
             guard !ledger.hasFlush(between: earlier, and: later, of: operation.key) else {
                 scene.excuse(self, .repeatedAfterFlush)
