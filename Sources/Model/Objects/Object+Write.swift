@@ -18,7 +18,7 @@ extension Object {
             replaceEntries(
                 by: Entry(dot: dot, stamp: stamp, content: .register(bytes), deadline: deadline))
         } else {
-            // Another node has reached level 5 before this one.
+            // A record from a node at level 5 keeps its spans.
             if !rules.hasSpans, hasSpans { write.rules.hasSpans = true }
             apply(mutation, write)
         }

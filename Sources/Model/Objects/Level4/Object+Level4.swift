@@ -22,7 +22,7 @@ extension Object {
     ///
     /// - Parameter nowMs: nil to delete nothing.
     public mutating func mergeAtLevel4(_ other: Object, nowMs: UInt64?) -> Bool {
-        // Another node has reached level 5 before this one.
+        // A record from a node at level 5 keeps its spans.
         if hasSpans || other.hasSpans { return merge(other) }
         guard let nowMs else { return join(other, resolvesSpans: false) }
         guard collections != nil else { return mergeKeys(other, nowMs: nowMs) }
