@@ -15,6 +15,8 @@ public struct ProposedWrite: Sendable, Equatable {
     public var needsLock = false
     /// Whether its coordinator is in doubt, and sends it again.
     public var isResent = false
+    /// Whether the lock stays after the acceptance, for further writes.
+    public var keepsLock = false
     public var receipts: [Receipt] = []
 
     public init(record: [UInt8], timeoutMs: UInt32, sequence: UInt64) {
@@ -26,7 +28,7 @@ public struct ProposedWrite: Sendable, Equatable {
     func encode(into bytes: inout [UInt8]) {
         let flags: UInt8 =
             (wantsDurability ? 1 : 0) | (usesReserve ? 2 : 0) | (needsLock ? 4 : 0)
-            | (isResent ? 8 : 0)
+            | (isResent ? 8 : 0) | (keepsLock ? 16 : 0)
         let (timeoutMs, sequence, lock, size) = (timeoutMs, sequence, lock, record.count)
         bytes.append(addingCapacity: 1 + 4 * UInt64.varintSizeMax) { out in
             out.appendVarint(UInt64(timeoutMs))
@@ -51,9 +53,9 @@ public struct ProposedWrite: Sendable, Equatable {
         sequence = try reader.readVarint()
         lock = try reader.readVarint()
         let flags = try reader.readByte()
-        guard flags < 16 else { throw .invalid("flags") }
+        guard flags < 32 else { throw .invalid("flags") }
         (wantsDurability, usesReserve) = (flags & 1 != 0, flags & 2 != 0)
-        (needsLock, isResent) = (flags & 4 != 0, flags & 8 != 0)
+        (needsLock, isResent, keepsLock) = (flags & 4 != 0, flags & 8 != 0, flags & 16 != 0)
         record = try reader.readSized()
         for _ in 0..<(try reader.readCount()) {
             receipts.append(

@@ -1,6 +1,7 @@
 import Foundation
 import MartletEssentials
 import MartletInjection
+import MartletMembership
 import MartletRESP
 import MartletRecords
 import Testing
@@ -297,6 +298,72 @@ private enum CounterExamples {
             #expect(sum == (isDiscarded ? "1" : "11"))
             #expect(try stage.ask("GET \(key)", at: pair[0]) == sum)
         }
+    }
+
+    @Test func `a watched block with DGET writes nothing after losing its locks`() throws {
+        let stage = try StagedCluster()
+        let watcher = try stage.send("WATCH k", at: 3)
+        stage.hold(from: [3], to: [1, 2])
+        try stage.test.send("MULTI; SET k 10; DGET k; EXEC", on: watcher)
+        stage.cluster.wait(ms: 1)
+        // One lock request to each peer, and then the write stays on its way.
+        for peer in [1, 2] { stage.pass(from: [3], to: [peer]) }
+        #expect(try stage.ask("INCR k", at: 1) == "1")
+        stage.releaseAll()
+        #expect(try stage.reply(watcher)?.contains("lost the lock") == true)
+        for node in stage.nodes { #expect(try stage.ask("GET k", at: node) == "1") }
+    }
+
+    @Test func `a watched block with DGET keeps its locks between its writes`() throws {
+        let stage = try StagedCluster()
+        let watcher = try stage.send("WATCH k", at: 3)
+        stage.hold(from: [3], to: [1, 2])
+        try stage.test.send("MULTI; SET k 10; INCR k; DGET k; INCR k; EXEC", on: watcher)
+        stage.cluster.wait(ms: 1)
+        stage.pass(from: [3], to: [1])
+        let other = try stage.send("INCR k", at: 1)
+        for _ in 0..<10 { stage.pass(from: [3], to: [1, 2]) }
+        stage.releaseAll()
+        #expect(try stage.reply(other) == "13")
+    }
+
+    @Test func `a read that shares a proposal outlives its failure`() throws {
+        let stage = try StagedCluster()
+        let (client, coordinator) = try stage.sendUntilProposed(
+            "CONSISTENCY R ONE; INCR k; GET k", at: 1)
+        for node in stage.nodes where node != coordinator {
+            stage.cluster.crash(node, losesPower: false)
+        }
+        stage.cluster.wait(ms: 4000)
+        let replies = try stage.test.replies(client)
+        #expect(replies.map(\.isError) == [false, true, false])
+    }
+
+    @Test func `a redundant SADD ends beside a replica that is behind`() throws {
+        let stage = try StagedCluster()
+        #expect(try stage.ask("SADD k a", at: 1) == "1")
+        stage.cluster.post(.spaceChanged(isLow: true), to: 3, shard: 0)
+        #expect(try stage.ask("SADD k b", at: 1) == "1")
+        #expect(try stage.ask("SADD k a", at: 1) == "0")
+        #expect(!stage.cluster.isBroken)
+    }
+
+    /// Its intents would otherwise hold back the moves that replace the lost members.
+    @Test func `a decided write of a strict key is stored at its last replica`() throws {
+        let stage = try StagedCluster()
+        stage.test.setKeyspace("s", .strict)
+        stage.cluster.wait(ms: 100)
+        let (client, node) = try stage.sendUntilProposed("MSET s1 1 s2 2", at: 1)
+        stage.cluster[node].isDiskHeld = true
+        stage.pass(from: [node], to: stage.nodes)
+        for other in stage.nodes where other != node {
+            stage.cluster.crash(other, losesPower: false)
+        }
+        stage.cluster.wait(ms: 10)
+        stage.cluster.releaseDisk(node)
+        stage.cluster.wait(ms: 5000)
+        #expect(try stage.reply(client)?.contains("is committed") == true)
+        #expect(stage.cluster[node].disk.records[ObjectKey(Array("s2".utf8))] != nil)
     }
 
     @Test func `KEYS passes over a hung node`() throws {

@@ -47,7 +47,7 @@ enum PeerSamples {
         (full.wantsDurability, full.usesReserve, full.needsLock, full.isResent) = (
             true, true, true, true
         )
-        receipted.receiptWindowMs = 750
+        (full.keepsLock, receipted.receiptWindowMs) = (true, 750)
         let findings: [Finding] = [.fenced, .accepted(dot, reply: [43]), .settled, .unknown]
         return [
             .propose(id: 1, key: key, plain), .propose(id: 2, key: key, full),

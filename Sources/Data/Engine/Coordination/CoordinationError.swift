@@ -17,6 +17,8 @@ enum CoordinationError {
         "NOQUORUM", .notDone, "no primary of the key answered, and no hint tells of it")
     static let lockTimeout = Reply.error(
         "NOQUORUM", .notDone, "the key's replicas have not granted its lock in time")
+    static let watchLost = Reply.error(
+        "TRYAGAIN", .notDone, "the block has lost the lock of this watched key")
     static let needsPrimary = Reply.error(
         "NOQUORUM", .notDone, "no primary of the key answered: deletions and deadlines need one")
     static let needsPrimaryToCommit = Reply.error(

@@ -23,7 +23,7 @@ extension Coordination {
         case read(CacheHandle, ReplicaSet)
         /// A `SET` has found its key locked, or any command has found a transaction on it.
         case lock(CacheHandle, ReplicaSet)
-        /// A blind write is proposed without a locking round.
+        /// It is proposed without a locking round of its own.
         case propose(CacheHandle, ReplicaSet)
         case forward
     }

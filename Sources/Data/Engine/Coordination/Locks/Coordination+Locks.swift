@@ -11,6 +11,8 @@ struct HeldLocks: Sendable {
     let replicas: ReplicaSet
     let places: PlaceSet
     var isOfMajority = false
+    /// Whether a slot transaction keeps them until it ends.
+    var isKept = false
 }
 
 /// What both protocols of `ordered` mode do alike in a *locking round*, which is a quorum read that

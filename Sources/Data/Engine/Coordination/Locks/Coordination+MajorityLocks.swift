@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletObjects
+internal import MartletRecords
 internal import MartletReplication
 
 /// The locking rounds of `ordered` mode from feature level 5 on.
@@ -22,6 +23,13 @@ extension Coordination {
             request.kind == .begin || replies.transactions.keptLocks(on: request.key) == nil
         else { return false }
         return context.isOrdered(request.key) || request.operation.alwaysLocks
+    }
+
+    /// Whether the round still has this replica's lock, and no transaction has the key here.
+    @inline(__always)
+    func hasOwnLock(ofRound id: UInt64, on key: ObjectKey) -> Bool {
+        lockService.keyLocks.isHeld(by: .init(round: id, link: nil), on: key)
+            && !participant.branches.contains(key)
     }
 
     /// Chooses where a round locks; nil if no majority is left.
@@ -240,7 +248,8 @@ extension Coordination {
                 result.locksAll || !request.operation.mayBeRedundant,
                 result.hasMajority || request.operation.kind == .blindWrite
             else { return nil }
-            var scope = EvaluationScope(hasSeenAll: result.isComplete)
+            // Copies that differ need a write or a repair, even if the command changes nothing.
+            var scope = EvaluationScope(hasSeenAll: result.isComplete && isReplicated)
             var evaluation = Evaluator.evaluate(
                 request, handle: handle, in: scope, &store, &context)
             switch evaluation {

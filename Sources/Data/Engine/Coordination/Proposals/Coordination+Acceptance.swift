@@ -53,7 +53,7 @@ extension Coordination {
             receipts.add(write, of: key, from: proposal.node, context.now)
         }
         if hasLock {
-            unlock(key, of: owner, &store, &context)
+            if !write.keepsLock { unlock(key, of: owner, &store, &context) }
         } else if write.isResent {
             restartOwnRound(on: key)
         }

@@ -40,15 +40,21 @@ extension Coordination {
             != true
     }
 
-    /// Proposes a blind write, with those that wait for the same key.
+    /// Proposes a blind write, or a write under a slot transaction's locks, with the reads and blind
+    /// writes that wait for the same key.
     ///
     /// - Parameter lane: the running lane that the command has left, if it had one.
     mutating func proposeAtOnce(
         _ command: consuming PendingCommand, from lane: LaneID?, _ handle: CacheHandle,
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        let locks =
+            replies.transactions.locksToPropose(command.request)
+            ?? HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
+        if locks.isKept, !hasOwnLock(ofRound: locks.round, on: command.request.key) {
+            return respond(to: command.request.origin, CoordinationError.watchLost, &context)
+        }
         let evaluation = Evaluator.evaluate(command.request, handle: handle, &store, &context)
-        let locks = HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
         guard var draft = draft(evaluation, for: command, handle, locks, &store, &context) else {
             return
         }
@@ -80,8 +86,8 @@ extension Coordination {
         let index = proposals.table.insert(
             Proposal(
                 staged: store.beginStaging(handle), handle: handle, first: command,
-                votes: Votes(replicas, locked: locks.places, needsLock: false),
-                lockRound: locks.round), for: command.request.key)
+                votes: Votes(replicas, locked: locks.places, needsLock: locks.isKept),
+                lockRound: locks.round, keepsLocks: locks.isKept), for: command.request.key)
         stage(mutation, needs, of: command.request, inProposalAt: index, &store, &context)
         if command.request.receipt != nil {
             proposals.table.values[index].add(reply, to: command.request)
@@ -100,8 +106,6 @@ extension Coordination {
         _ command: PendingCommand, _ needs: WriteNeeds, size: Int, _ replicas: ReplicaSet,
         _ context: inout ShardContext
     ) -> Bool {
-        var command = command
-        command.request.consistency = command.request.consistency.withMajorities(of: replicas)
         if context.space.holdsBatches, replies.refuseOnFullDisk(command.request, &context) {
             return false
         }
@@ -109,6 +113,21 @@ extension Coordination {
             refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
             return false
         }
+        if context.routing.unreachedPlaces(of: replicas).isEmpty, replicas.remote == nil,
+            replies.failedWrites.isEmpty
+        {
+            return !replies.rejectIfTooLate(command.request, &context)
+        }
+        return mayReachMajority(command, needs, size: size, replicas, &context)
+    }
+
+    @inline(never)
+    private mutating func mayReachMajority(
+        _ command: PendingCommand, _ needs: WriteNeeds, size: Int, _ replicas: ReplicaSet,
+        _ context: inout ShardContext
+    ) -> Bool {
+        var command = command
+        command.request.consistency = command.request.consistency.withMajorities(of: replicas)
         let unreached = context.routing.unreachedPlaces(of: replicas)
         return !replies.rejectWrite(
             command.request, needs, size: size, replicas, unreached, &context)
@@ -223,9 +242,12 @@ extension Coordination {
             firstDeadlineNs + UInt64(shared.timeoutMs) * 500_000
                 >= command.deadlineNs
         else { return false }
-        return (own.w, own.pw, own.dw) == (shared.w, shared.pw, shared.dw)
-            && request.consistency.isEach == draft.consistency.isEach
-            && (operation.kind != .read || !draft.consistency.isEach)
+        guard (own.w, own.pw, own.dw) == (shared.w, shared.pw, shared.dw),
+            request.consistency.isEach == draft.consistency.isEach
+        else { return false }
+        // A read must not fail for lack of replicas that only the write needs.
+        return operation.kind != .read
+            || !draft.consistency.isEach && max(shared.w, shared.pw, shared.dw) <= own.r
     }
 
     // MARK: Sending
@@ -252,14 +274,11 @@ extension Coordination {
         let leastNs = context.deadlineNs(
             timeoutMs: min(draft.consistency.timeoutMs, context.settings.requestTimeoutMs) / 2)
         let deadlineNs = context.atLeastATick(max(draft.deadlineNs, leastNs))
-        let id = writes.insert(
-            WriteRound(
-                record, for: command, draft.recipients, replicas, untilNs: deadlineNs, context))
-        let replay = WriteRound.Replay(command, beside: writes.bytes - record.count)
-        _ = writes.rounds.update(id) { round in
-            round.describe(needs, size: size, command.request, &context)
-            (round.replay, round.isProposed) = (replay, true)
-        }
+        var round = WriteRound(
+            record, for: command, draft.recipients, replicas, untilNs: deadlineNs, context)
+        round.describe(needs, size: size, command.request, &context)
+        (round.replay, round.isProposed) = (WriteRound.Replay(command, beside: writes.bytes), true)
+        let id = writes.insert(round)
         let nowNs = context.now.monotonicNs
         proposals.table.values[index].update { ($0.id, $0.startedNs) = (id, nowNs) }
         writes.deadlines.schedule(id, atNs: deadlineNs, nowNs: nowNs)
@@ -299,6 +318,7 @@ extension Coordination {
         (write.lock, write.needsLock, write.isResent) = (
             proposals.table.values[index].lockRound, votes.needsLock, isResent
         )
+        write.keepsLock = proposals.table.values[index].keepsLocks
         let (key, receipts) = (
             PeerKey(proposals.table.keys[index]), proposals.table.values[index].receipts
         )

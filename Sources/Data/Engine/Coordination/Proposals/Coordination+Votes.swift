@@ -80,7 +80,7 @@ extension Coordination {
             ObjectPatch.isPatch(record) ? store.snapshotForHint(proposal.handle, context) : nil
         let wantsDurability = writes.rounds.update(id) { round in
             (round.isProposed, round.whole, round.order) = (false, whole, context.counters.writes)
-            round.lockRound = proposal.lockRound
+            round.lockRound = proposal.keepsLocks ? 0 : proposal.lockRound
             return round.quorum.wantsDurability
         }
         let isDurable = context.settings.acknowledgesDurable || wantsDurability == true
@@ -163,6 +163,10 @@ extension Coordination {
                 replies.dropLate(request.origin, &context)
             } else if request.kind == .step {
                 respond(to: request.origin, TransactionStep.lost, &context)
+            } else if proposal.keepsLocks, refusal?.isContention == true,
+                request.operation.kind != .read
+            {
+                respond(to: request.origin, CoordinationError.watchLost, &context)
             } else if refusal == .diskFull, request.operation.kind != .read {
                 refuse(request, CoordinationError.diskFull, .diskFull, &context)
             } else if refusal == .fenced || refusal == .epoch || refusal?.isContention == true
@@ -259,7 +263,8 @@ extension Coordination {
         }
     }
 
-    /// Ends a proposal whose outcome is unknown. Its record is stored only if a replica has it.
+    /// Ends a proposal whose outcome is unknown. Its record is stored only if a replica has it, and
+    /// the reads that have shared it run again.
     @inline(never)
     mutating func abandon(
         _ proposal: Proposal, _ store: inout ReplicaStore, _ context: inout ShardContext
@@ -279,6 +284,7 @@ extension Coordination {
         let required = max(round.quorum.requirement.w, 2)
         let shortfall = WriteQuorum.Shortfall(
             stored: min(1 + votes.accepted.count, required - 1), required: required)
+        requeue(round.takeRepeatableReads(), in: nil, &context)
         drop(proposal, isStored: isStored, &store, &context)
         reject(round.recipients, shortfall, &context)
     }
@@ -309,7 +315,7 @@ extension Coordination {
         if injected(.reusesDoubtfulDots) { mayBeMerged = false }
         store.endStaging(proposal.staged, mayBeMerged: mayBeMerged)
         store.unpin(proposal.handle)
-        if proposal.lockRound != 0 {
+        if proposal.lockRound != 0, !proposal.keepsLocks {
             let places = votes.locked.subtracting(votes.accepted.union(kept))
             notices.post(
                 .release(

@@ -252,9 +252,7 @@ extension Coordination {
         let key = queues[result.queue].key
         guard !proposals.table.contains(key) else { return false }
         if injected(.proposesWithoutOwnLock) { return !participant.branches.contains(key) }
-        return !result.isOfMajority
-            || lockService.keyLocks.isHeld(by: .init(round: result.id, link: nil), on: key)
-                && !participant.branches.contains(key)
+        return !result.isOfMajority || hasOwnLock(ofRound: result.id, on: key)
     }
 
     /// Closes the lanes that `body` empties.
@@ -294,7 +292,6 @@ extension Coordination {
             }
             var shown = result.shown
             if queues[id].command.request.kind == .watch {
-
                 // A watched key's version must include what the lock's last holder has written.
                 shown = nil
                 replies.transactions.keep(result.heldLocks, on: queues[result.queue].key)
@@ -322,6 +319,7 @@ extension Coordination {
             if request.operation.kind != .read,
                 locksMajority(request, result.replicas, context)
                     || proposals.table.contains(request.key)
+                    || replies.transactions.locksToPropose(request) != nil
             {
                 // The key has become `ordered` since it arrived, and another read would not help.
                 if request.kind == .plain, request.operation.kind == .readModifyWrite,

@@ -203,6 +203,22 @@ extension WriteRound {
             && WriteOutlook(request, needs, size: size, replicas, &context).usesReserve
     }
 
+    /// Removes the attached reads that no write of their connection follows.
+    mutating func takeRepeatableReads() -> [PendingCommand] {
+        var (reads, rest, writers) = ([PendingCommand](), [Attached](), Set<ConnectionKey>())
+        for one in recipients.attached.reversed() {
+            let connection = ConnectionKey(one.command.request.origin, key)
+            if one.command.request.operation.kind == .read, !writers.contains(connection) {
+                reads.append(one.command)
+            } else {
+                rest.append(one)
+                writers.insert(connection)
+            }
+        }
+        recipients.attached = rest.reversed()
+        return reads.reversed()
+    }
+
     /// The connection and key of each of its commands.
     var connections: [ConnectionKey] {
         recipients.origins.map { ConnectionKey($0, key) }

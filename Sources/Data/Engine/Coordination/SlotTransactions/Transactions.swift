@@ -165,11 +165,23 @@ struct Transactions: Sendable {
     @inline(__always)
     func keptLocks(on key: ObjectKey) -> HeldLocks? { kept.isEmpty ? nil : kept[key] }
 
+    /// The locks of a majority under which a part of a transaction must be proposed, if it writes.
+    @inline(__always)
+    func locksToPropose(_ request: Request) -> HeldLocks? {
+        guard let locks = keptLocks(on: request.key), locks.isOfMajority,
+            case .transaction = request.origin, request.operation.kind != .read,
+            request.operation.engineOperation == nil
+        else { return nil }
+        return locks
+    }
+
     /// Keeps a round's locks until the transaction on the key's slot has ended.
     mutating func keep(_ locks: HeldLocks, on key: ObjectKey) {
         if injected(.releasesWatchedKeys) { return }
         // The transaction has the lock already, or this node is the only holder by now.
         guard !locks.places.isEmpty else { return }
+        var locks = locks
+        locks.isKept = true
         let earlier = kept.updateValue(locks, forKey: key)
         invariant(earlier == nil, "a transaction has locked a key twice")
         invariant(isRunning(key.position.slot), "no transaction is running")

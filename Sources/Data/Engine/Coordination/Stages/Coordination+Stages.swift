@@ -224,6 +224,9 @@ extension Coordination {
         case .begin, .step: return attemptStep(command, on: handle, replicas, &store, &context)
         case .plain, .streamedRead, .optimisticRead, .stateDependent, .watch: break
         }
+        if replies.transactions.locksToPropose(command.request) != nil {
+            return .propose(handle, replicas)
+        }
         if lockService.meetsTransaction(command), replicas.isHeldHere {
             return .lock(handle, replicas)
         }
