@@ -123,7 +123,7 @@ final class TransactionJanitor {
 
     private func decide(_ id: TransactionID, hasFailed: Bool) {
         var proposal = TransactionDecision.propose(nil, for: id)
-        // A configured dw may need a lost member: see `storeWherePossible`.
+        // A configured dw may need a lost member, whose removal waits for the intents.
         if hasFailed { proposal.consistency?.quorums.dw = .quorum }
         desk.batches.send([proposal]) { [self] replies in
             let decision = StepResult.Decision.decode(replies[0])
@@ -146,7 +146,7 @@ final class TransactionJanitor {
         sendAll(commits) { [self] _, failed in
             guard !failed.isEmpty else { return endRecovery(of: id, hasFailed: false) }
             guard failed.allSatisfy({ $0.failure.cause == .lost }) else {
-                return storeWherePossible(failed.map(\.request), of: id)
+                return endRecovery(of: id, hasFailed: true)
             }
             // These records are patches whose coordinators lack what they build on. If that is
             // still so after a read of all replicas, it was flushed, purged or lost, and no retry
@@ -168,19 +168,6 @@ final class TransactionJanitor {
                 }
             }
         }
-    }
-
-    /// Ends a failed attempt. The keys' quorum may need a lost member, whose removal waits for the
-    /// intents. These go wherever the writes are stored, and the decision stays for the others. The
-    /// coordinator of an `ordered` key still insists on a majority, unless that is gone.
-    private func storeWherePossible(_ commits: [KeyRequest], of id: TransactionID) {
-        var least = ConsistencyOverride()
-        (least.quorums.w, least.quorums.pw, least.quorums.dw) = (.one, .number(0), .number(0))
-        let requests = commits.map {
-            KeyRequest(
-                key: $0.key, operation: $0.operation, consistency: least, database: $0.database)
-        }
-        desk.batches.send(requests) { [self] _ in endRecovery(of: id, hasFailed: true) }
     }
 
     private func endRecovery(of id: TransactionID, hasFailed: Bool) {

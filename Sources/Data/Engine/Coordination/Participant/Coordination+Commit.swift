@@ -40,9 +40,13 @@ extension Coordination {
             index.map { participant.branches[at: $0].needs }
             ?? WriteNeeds(.growth, isPartial: ObjectPatch.isPatch(known ?? []))
         let size = store.withObject(handle) { $0.payloadSize }
-        guard !replies.rejectWrite(request, needs, size: size, replicas, unreached, &context) else {
-            return
-        }
+        // A prepared write can no longer be undone, so it is stored even without its quorum. That
+        // may need a lost member, whose removal waits for the intents.
+        let isRejected =
+            known != nil
+            ? replies.rejectIfTooLate(request, &context)
+            : replies.rejectWrite(request, needs, size: size, replicas, unreached, &context)
+        guard !isRejected else { return }
 
         var record: [UInt8]
         var reply = (index == nil ? StepResult.Commit.recordStored : .branchStored).reply

@@ -16,22 +16,27 @@ extension Replies {
         _ unreached: PlaceSet,
         _ context: inout ShardContext
     ) -> Bool {
-        var isTooOld = context.now.monotonicNs >= request.beginByNs
-        if injected(.beginsLate) { isTooOld = false }
-        if isTooOld, case .peer = request.origin {
-            dropLate(request.origin, &context)
-            return true
-        }
-        if isTooOld, case .transaction = request.origin {
-            let text = "the node that handed the transaction over has given it up"
-            respond(to: request.origin, .error("TRYAGAIN", .notDone, text), &context)
-            return true
-        }
+        if rejectIfTooLate(request, &context) { return true }
         guard !unreached.isEmpty || request.lacksRegion(of: replicas, context),
             let reply = WriteOutlook(request, needs, size: size, replicas, &context)
                 .unreachableError
         else { return false }
         rejectForQuorum(request.origin, reply, &context)
+        return true
+    }
+
+    /// Rejects a write that the node which has forwarded it may have given up.
+    @inline(__always)
+    mutating func rejectIfTooLate(_ request: Request, _ context: inout ShardContext) -> Bool {
+        if injected(.beginsLate) { return false }
+        guard context.now.monotonicNs >= request.beginByNs else { return false }
+        switch request.origin {
+        case .peer: dropLate(request.origin, &context)
+        case .transaction:
+            let text = "the node that handed the transaction over has given it up"
+            respond(to: request.origin, .error("TRYAGAIN", .notDone, text), &context)
+        case .client, .probe, .eviction: return false
+        }
         return true
     }
 
