@@ -130,6 +130,32 @@ import Testing
         }
     }
 
+    /// A lower watermark would make its partition unverified at its next start.
+    @Test func `a replica that keeps a rewritten key still stores the watermark`() throws {
+        let cluster = try cluster()
+        let replicas = cluster.replicas(of: key("k"))
+        for command in ["SET k v", "DEL k"] {
+            #expect(cluster.ask(command, at: 1)?.isError == false)
+        }
+        let way = Network.Way(from: replicas[0], to: replicas[1])
+        func deliver() { cluster.network.takeHeld(way).forEach { cluster.mail.planArrival($0) } }
+        func watermarkMs(at node: Int) -> UInt64 {
+            cluster[node].process?.shards[0].plane.maintenanceStatus.watermarkMs(
+                at: key("k").position) ?? 0
+        }
+        cluster.network.rules[way] = .hold
+        for _ in 0..<10_000 where watermarkMs(at: replicas[0]) == 0 {
+            deliver()
+            cluster.wait(ms: 1)
+        }
+        #expect(cluster.ask("SET k new", at: replicas[1]) == .ok)
+        cluster.network.rules[way] = nil
+        deliver()
+        cluster.wait(ms: 100)
+        #expect(watermarkMs(at: replicas[0]) > 0)
+        #expect(watermarkMs(at: replicas[1]) == watermarkMs(at: replicas[0]))
+    }
+
     @Test(arguments: [1, 3])
     func `nothing is purged with a replica that is unverified`(nodes: Int) throws {
         let cluster = try cluster { $0.nodes = nodes }

@@ -234,8 +234,11 @@ struct AntiEntropy: MaintenanceJob {
             case .exchange: [running.remove(at: exchange(awaiting: entry.id)).pair]
             }
         for index in indices {
-            let isMoving = context.routing.transfer(of: pairs.all[index].partition) != nil
-            let isTransient = refusal == .epoch || refusal == .overloaded && isMoving
+            let partition = pairs.all[index].partition
+            let isAwaited =
+                context.routing.transfer(of: partition) != nil
+                || context.routing.unverified.contains(partition)
+            let isTransient = refusal == .epoch || refusal == .overloaded && isAwaited
             pairs.all[index].noteFailure(isTransient: isTransient, context.now.monotonicNs)
         }
     }

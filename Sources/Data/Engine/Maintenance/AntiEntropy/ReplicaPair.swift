@@ -107,7 +107,7 @@ struct ReplicaPair: Sendable {
     /// A request was refused, or not answered.
     ///
     /// - Parameter isTransient: the peer has another topology and will soon have the same, or it is
-    ///   another replica's turn during a move. The retry comes sooner, since moves wait for it.
+    ///   another replica's turn while a move or a verification waits. The retry then comes sooner.
     mutating func noteFailure(isTransient: Bool, _ nowNs: UInt64) {
         (isUnanswered, isInFlight) = (true, false)
         let lagPauseNs = Self.lagPauseNsMin << UInt64(min(lags, 10))

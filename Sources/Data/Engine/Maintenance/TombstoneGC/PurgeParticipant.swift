@@ -143,14 +143,15 @@ struct PurgeParticipant: Sendable {
             let expected = KeyMark(value: tombstone.treeDigest, isTombstone: !tombstone.livesOn)
             if !(store.isIdle(handle) && store.digest(of: handle) == expected) {
                 work.rejected.append(UInt16(work.next))
-            } else if let ms = work.watermarkMs {
+            } else if work.watermarkMs != nil {
                 if tombstone.livesOn {
                     store.retireDeparted(handle: handle, &context)
                 } else {
                     store.purgeOrDropTTL(handle: handle, &context)
                 }
-                store.advanceWatermark(of: partition, to: ms, &context)
             }
+            // It has confirmed the tombstone, so it is not behind even if it keeps it.
+            if let ms = work.watermarkMs { store.advanceWatermark(of: partition, to: ms, &context) }
             work.batch = max(work.batch, store.batch(of: handle))
             work.next += 1
         }
