@@ -57,6 +57,19 @@ import Testing
         #expect(one.expiredCount == 1)
     }
 
+    /// Timestamps run ahead of the clocks then.
+    @Test(arguments: 1...3)
+    func `a late renewal after a flush averts the event`(node: Int) throws {
+        let one = try OneKeyCluster()
+        one.cluster.governance.flush(at: 1)
+        one.cluster.wait(ms: 300)
+        #expect(one.cluster.ask("SET k v PX 500", at: node) == .ok)
+        one.cluster.wait(ms: 460)
+        #expect(one.cluster.ask("PERSIST k", at: node) == .integer(1))
+        one.sweep(seconds: 2)
+        #expect(one.expiredCount == 0)
+    }
+
     @Test func `a renewal that only a log has averts the event`() throws {
         let one = try OneKeyCluster(isLinearizable: true)
         one.call("SET k v EX 2")

@@ -41,9 +41,10 @@ extension ReplicaStore {
     mutating func noticeExpiry(
         of copy: ExpiredCopy, mergedInto handle: CacheHandle, _ context: inout ShardContext
     ) {
-        let atMs = copy.expiry.atMs
+        // Timestamps that run ahead of all clocks, as after a flush, do not tell a write's time.
+        let (atMs, latestMs) = (copy.expiry.atMs, context.expiredMs + Self.skewMsMax)
         let isReplacedLater = withObject(handle) {
-            $0.latestStamp.wallMs >= atMs
+            $0.latestStamp.wallMs >= atMs && $0.latestStamp.wallMs <= latestMs
                 && (copy.expiry.isOfFields
                     ? !copy.expiry.applies(to: $0) : $0.lifetime != .until(atMs))
         }
