@@ -55,7 +55,10 @@ extension Scene {
     func hasSeen(_ later: Dot, _ earlier: Dot, of key: ObjectKey) -> Bool? {
         guard let fact = cluster.ledger.fact(key, later) else { return false }
         guard fact.context.contains(earlier) else { return false }
-        if let value = fact.value, let seen = history.writer(of: value)?.seen {
+        // A changed bit can turn a value into that of a write of another key.
+        if let writer = fact.value.flatMap(history.writer), writer.key == key,
+            let seen = writer.seen
+        {
             return seen.contains(earlier)
         }
         if fact.beside.contains(earlier) { return nil }

@@ -288,8 +288,9 @@ final class Cluster {
             let nextNs = min(schedule.nextNs ?? .max, nextTickNs)
             guard nextNs <= endNs else { break }
             eventsAtOnce = nextNs > timeNs ? 0 : eventsAtOnce + 1
-            invariant(
-                eventsAtOnce < 2_000_000, "nodes keep exchanging messages while no time passes")
+            if eventsAtOnce == 2_000_000 {
+                violations.append("nodes keep exchanging messages while no time passes")
+            }
             timeNs = max(timeNs, nextNs)
             trace.timeNs = timeNs
             if nextTickNs <= timeNs {
