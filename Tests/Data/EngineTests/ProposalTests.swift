@@ -327,16 +327,27 @@ private enum CounterExamples {
         #expect(try stage.reply(other) == "13")
     }
 
+    /// Node 2 is silent, and node 3 refuses the proposal for a write that only it has.
     @Test func `a read that shares a proposal outlives its failure`() throws {
         let stage = try StagedCluster()
-        let (client, coordinator) = try stage.sendUntilProposed(
-            "CONSISTENCY R ONE; INCR k; GET k", at: 1)
-        for node in stage.nodes where node != coordinator {
-            stage.cluster.crash(node, losesPower: false)
-        }
-        stage.cluster.wait(ms: 4000)
+        for node in [1, 2] { stage.cluster.network.rules[.init(from: 3, to: node)] = .lose }
+        try stage.send("CONSISTENCY W ONE; SET k 5", at: 3)
+        let (client, _) = try stage.sendUntilProposed("INCR k; GET k", at: 1)
+        stage.release(from: [1], to: [3])
+        try stage.send("GET k", at: 1)
+        stage.cluster.wait(ms: 1500)
         let replies = try stage.test.replies(client)
-        #expect(replies.map(\.isError) == [false, true, false])
+        #expect(replies.first?.errorLine?.outcome == .unknown)
+        #expect(replies.last == .bulk("5"))
+    }
+
+    @Test func `a read of one replica does not depend on a proposal`() throws {
+        let stage = try StagedCluster()
+        let (client, _) = try stage.sendUntilProposed(
+            "CONSISTENCY R ONE; INCR k; GET k; INCR k", at: 1)
+        stage.cut(1, from: [2, 3])
+        stage.cluster.wait(ms: 8000)
+        #expect(try stage.test.replies(client).map(\.isError) == [false, true, false, true])
     }
 
     @Test func `a redundant SADD ends beside a replica that is behind`() throws {

@@ -246,8 +246,9 @@ extension Coordination {
             request.consistency.isEach == draft.consistency.isEach
         else { return false }
         // A read must not fail for lack of replicas that only the write needs.
-        return operation.kind != .read
-            || !draft.consistency.isEach && max(shared.w, shared.pw, shared.dw) <= own.r
+        guard operation.kind == .read else { return true }
+        let r = request.consistency.bounded(by: replicas.primaries).r
+        return !draft.consistency.isEach && max(shared.w, shared.pw, shared.dw) <= r
     }
 
     // MARK: Sending
