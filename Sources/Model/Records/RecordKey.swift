@@ -22,7 +22,8 @@ public enum RecordKey {
     /// The record that holds a key's context and, for a string, its value.
     public static func head(of key: ObjectKey) -> [UInt8] {
         let (position, size) = (key.position.rawValue, key.bytes.count)
-        var bytes = [UInt8](capacity: 8 + UInt64.varintSizeMax + size + 1) { head in
+        var bytes: [UInt8] = []
+        bytes.append(addingCapacity: 8 + UInt64.varintSizeMax + size + 1) { head in
             head.appendLittleEndian(position.byteSwapped)
             head.appendVarint(UInt64(size))
         }
