@@ -55,7 +55,7 @@ extension InjectedBug {
             Row(
                 "a lagging coordinator counts fallbacks in place of live primaries",
                 [.jobsDeliveredOnce], seeds: 200,
-                needs: [.focus, .sessions, .backlogs, .spareNodes],
+                needs: [.focus, .sessions, .backlogs, .spareNodes, .arbiters],
                 faults: [.catchingUp, .catchingUp, .nearlyFull])
         case .globalKeysFallBack:
             Row(

@@ -104,6 +104,8 @@ final class Cluster {
     var pinnedDisks: [UInt64: [NodeNumber: Disk]] = [:]
     /// What tombstones had seen that were purged, by key. Looked up and never iterated.
     var graves: [ObjectKey: Object] = [:]
+    /// Whether `Renewals` has made a replica miss a purge.
+    var hasDroppedPurges = false
     /// Told of everything, as it happens.
     var observer: ((Observation) -> Void)?
     /// Called after each tick of the nodes, also while a caller waits.

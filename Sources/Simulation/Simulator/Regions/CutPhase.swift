@@ -1,7 +1,9 @@
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// Before any other fault, the WAN alone fails for a while. Every command on a local key must then
 /// succeed at local latency, also soon after nodes have restarted.
@@ -45,19 +47,37 @@ struct CutPhase {
         faults.begin(fault, at: Int.random(in: layout.sizes.indices, using: &random))
         run(ms: restarts ? 300 : 1500)
         var restart: (region: Int, ns: UInt64)?
+        var behind: Set<ObjectKey> = []
         if restarts {
             let region = Int.random(in: layout.sizes.indices, using: &random)
+            if cluster.hasDroppedPurges { behind = Set(scene.history.keys.filter(hasMissedPurge)) }
             restart = (region, cluster.timeNs)
             faults.restartDuringCut(in: region)
             run(ms: Self.restartNs / 1_000_000 + 600)
         }
         cluster.wait(ms: (Self.latencyNsMax + Self.copyNsMax) / 1_000_000)
         faults.end()
-        let judged = numbers.compactMap(scene.history.operation).filter {
+        var judged = numbers.compactMap(scene.history.operation).filter {
             isCoordinatedLocally($0) && !overlaps($0, restart)
         }
+        let count = judged.count
+        judged.removeAll {
+            behind.contains($0.key) && cluster.region(of: $0.node) == restart?.region
+        }
+        scene.shares.noteExcuse(.unverifiedReplica, .localKeysServed, count: count - judged.count)
         for operation in judged { check(operation, fault) }
         return judged.count
+    }
+
+    /// Such a replica is unverified after a restart, until it has caught up with another region.
+    private func hasMissedPurge(_ key: ObjectKey) -> Bool {
+        let cluster = scene.cluster
+        let watermarks = cluster.replicas(of: key).map { node in
+            let shard = cluster.sharding(of: node).shard(of: key.position)
+            return cluster[node].process?.shards[shard].plane.maintenanceStatus.watermarkMs(
+                at: key.position)
+        }
+        return Set(watermarks).count > 1
     }
 
     private func isCoordinatedLocally(_ operation: History.Operation) -> Bool {

@@ -58,6 +58,7 @@ final class Renewals: Workload {
             for other in cluster.replicas(of: key)
             where dropsPurges && cluster.held(key, by: other) != nil {
                 cluster.mail.reconnect(cluster.replicas(of: key)[0], other)
+                cluster.hasDroppedPurges = true
             }
             // A read of other replicas might bring the tombstone back first.
             var wanted = ConsistencyOverride()
