@@ -40,8 +40,8 @@ extension Coordination {
             != true
     }
 
-    /// Proposes a blind write, or a write under a slot transaction's locks, with the reads and blind
-    /// writes that wait for the same key.
+    /// Proposes a blind write, or a write under a slot transaction's locks, with the reads and
+    /// blind writes that wait for the same key.
     ///
     /// - Parameter lane: the running lane that the command has left, if it had one.
     mutating func proposeAtOnce(
