@@ -16,6 +16,7 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
     private struct Belongings {
         var processes: [ChildProcess] = []
         var logs: [Log] = []
+        var notes: [String] = []
         var errorReplies: [String] = []
         var hasIssue = false
     }
@@ -30,6 +31,7 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
 
     /// What one scenario's log may take of the test's output: its end tells most.
     private static let logSizeMax = 8 << 10
+    private static let notesMax = 12
     private static let errorRepliesMax = 8
 
     var isRecursive: Bool { true }
@@ -56,6 +58,11 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
         }
     }
 
+    /// Keeps the first of `lines`, to be printed if the test fails.
+    static func note(_ lines: [String]) {
+        belongings.withLock { $0.notes = Array(lines.prefix(notesMax)) }
+    }
+
     static func own(_ process: ChildProcess) {
         belongings.withLock { $0.processes.append(process) }
     }
@@ -71,6 +78,7 @@ struct Scenario: SuiteTrait, TestTrait, TestScoping {
         }
         for process in ended.processes { process.end() }
         guard hasFailed || ended.hasIssue else { return }
+        for line in ended.notes { print(line) }
         for text in ended.errorReplies { print("Recent error reply: \(text)") }
         for log in ended.logs {
             print("--- \(log.name), \(log.file)\n\(log.folder.text(log.file).suffix(logSizeMax))")

@@ -44,8 +44,11 @@ extension Cluster {
             // Which ones differ is told below.
         }
         let checker = Checker(promise, seed: plan.seed)
-        return try checker.defects(in: record.history, ending: ending)
+        let defects =
+            try checker.defects(in: record.history, ending: ending)
             + finalReads(record.history, plan)
+        Scenario.note(defects.map { "Defect: \($0)" } + record.troubles.map { "Failed: \($0)" })
+        return defects
     }
 
     /// What is wrong with reads through every node after all is over: whatever was promised
