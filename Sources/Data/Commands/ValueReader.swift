@@ -25,6 +25,9 @@ struct ValueReader: Sendable {
         return .each(Array(batch), Operation("martlet.read"))
     }
 
+    /// Leaves out the next key.
+    mutating func skip() { unread = unread.dropFirst() }
+
     /// The bytes of the values in replies to `next`.
     static func size(of replies: [Reply]) -> Int {
         replies.reduce(0) { $0 + (ValueTransfer.Snapshot($1)?.bytes.count ?? 0) }

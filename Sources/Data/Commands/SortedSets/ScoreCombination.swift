@@ -42,7 +42,7 @@ struct ScoreCombination: Sendable {
     var aggregate = Aggregate.sum
     /// Set if every member that is added will be in a reply.
     var replyBudget: ReplyBudget?
-    private var hasSource = false
+    private(set) var hasSource = false
     /// Every member that has been in the result; nil once it has been removed.
     private var slots: [ScoredMember?] = []
     private var slotOfMember: [[UInt8]: Int] = [:]
@@ -55,6 +55,8 @@ struct ScoreCombination: Sendable {
 
     /// At least the number of `members`.
     var slotCount: Int { slots.count }
+
+    var count: Int { slotOfMember.count }
 
     /// Whether no further source can add a member.
     var staysEmpty: Bool { hasSource && kind != .union && slotOfMember.isEmpty }

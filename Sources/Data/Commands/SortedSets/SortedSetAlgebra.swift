@@ -5,7 +5,8 @@ internal import MartletRESP
 ///
 /// It first asks for the size of each source. That checks all types before any option, as in Redis,
 /// and lets it combine the sources from the smallest up, on which Redis' rounding depends, without
-/// holding them all in memory.
+/// holding them all in memory. An intersection or difference does not read a source that is much
+/// larger than its result so far, but looks up the result's members there.
 struct SortedSetAlgebra: MultiKeyCommand {
     private static let type = SortedSetCommands.type
     private static let cost = "O(N + M log M) for N members in the sources and M in the result"
@@ -74,11 +75,16 @@ struct SortedSetAlgebra: MultiKeyCommand {
 
     private enum Stage: Sendable {
         case new, measuring, reading, sorting
+        /// The next source is asked for its type, and then for these members.
+        case typing
+        case probing([[UInt8]])
         case storing(count: Int)
     }
 
     /// Decoding and hashing so many bytes costs about as much as one short member.
     private static let bytesPerMember = 256
+    /// A smaller source is read in less time than the extra step takes.
+    private static let probedSizeMin = 128
 
     private let output: Output
     private let sources: [[UInt8]]
@@ -168,9 +174,13 @@ struct SortedSetAlgebra: MultiKeyCommand {
     }
 
     func elementCount(given replies: [Reply]) -> Int {
-        guard case .reading = stage else { return 0 }
-        return unread.prefix(replies.count).reduce(combination.slotCount) { $0 + $1.size }
-            + ValueReader.size(of: replies) / Self.bytesPerMember
+        switch stage {
+        case .reading:
+            unread.prefix(replies.count).reduce(combination.slotCount) { $0 + $1.size }
+                + ValueReader.size(of: replies) / Self.bytesPerMember
+        case .typing, .probing: combination.slotCount
+        case .new, .measuring, .sorting, .storing: 0
+        }
     }
 
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
@@ -189,21 +199,54 @@ struct SortedSetAlgebra: MultiKeyCommand {
                     try budget.spend(bytes: value?.storedSize ?? 0, on: source.key)
                     try combination.add(value, weight: source.weight)
                 }
+            case .typing: return try probe(isSet: replies[0] == .simple("set"))
+            case .probing(let members):
+                let found = Self.members(members, in: replies[0])
+                try combination.add(.sortedSet(found), weight: unread.removeFirst().weight)
+                stage = .reading
             case .sorting: return sortResult()
             case .storing(let count): return .finished(.integer(Int64(count)))
             }
         } catch {
             return .finished(.error(error.text))
         }
-        if !combination.staysEmpty, let step = reader.next(keysMax: nextKeyCount) { return step }
-        return finish()
+        guard !combination.staysEmpty, let source = unread.first else { return finish() }
+        guard !isProbed(source.size) else {
+            reader.skip()
+            stage = .typing
+            return .each([source.key], Operation("TYPE"))
+        }
+        return reader.next(keysMax: nextKeyCount) ?? finish()
+    }
+
+    /// Whether a source of this size is asked only for the members of the result.
+    private func isProbed(_ size: Int) -> Bool {
+        let count = combination.hasSource ? combination.count : unread.first?.size ?? 0
+        return combination.kind != .union && size >= Self.probedSizeMin && size > 2 * count
+    }
+
+    private mutating func probe(isSet: Bool) throws(CommandFailure) -> MultiKeyPlan.Step {
+        let members = combination.members.map(\.member)
+        try budget.spend(bytes: Value.set(members).storedSize)
+        stage = .probing(members)
+        let operation = Operation(isSet ? "SMISMEMBER" : "ZMSCORE", arguments: members)
+        return .each(unread.prefix(1).map(\.key), operation)
+    }
+
+    /// Those of the members that a source has, by its reply to `probe`.
+    private static func members(_ asked: [[UInt8]], in reply: Reply) -> [ScoredMember] {
+        guard case .array(let items) = reply else { return [] }
+        return zip(asked, items).compactMap { member, item in
+            if case .double(let score) = item { return ScoredMember(member: member, score: score) }
+            return item == .integer(1) ? ScoredMember(member: member, score: 1) : nil
+        }
     }
 
     /// The sources come from the smallest up, so those read so far say little about the next.
     private var nextKeyCount: Int {
         var (keys, members) = (0, 0)
-        for source in unread.prefix(SourceBudget.keysAtOnceMax)
-        where members < SourceBudget.elementsAtOnceMax {
+        for source in unread.prefix(SourceBudget.keysAtOnceMax) {
+            guard members < SourceBudget.elementsAtOnceMax, !isProbed(source.size) else { break }
             keys += 1
             members += source.size
         }
