@@ -126,10 +126,14 @@ func library(_ folder: String, _ dependencies: [String] = []) -> Target {
         swiftSettings: strict + optimised + quickBuild(folder))
 }
 
+/// A fifth of a request's time is in Swift's runtime, and calling that directly saves about 5 %.
+let staticRuntime = LinkerSetting.unsafeFlags(["-static-stdlib"], .when(configuration: .release))
+
 func program(_ folder: String, _ dependencies: [String]) -> Target {
     .executableTarget(
         name: folder, dependencies: modules(dependencies), path: sources(folder),
-        swiftSettings: strict + optimised + quickBuild(folder))
+        swiftSettings: strict + optimised + quickBuild(folder),
+        linkerSettings: folder == "martlet" && profile != .soak ? [staticRuntime] : [])
 }
 
 /// Injected bugs exist in debug builds, and in release builds for tests and soaks or with

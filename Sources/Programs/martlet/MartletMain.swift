@@ -5,6 +5,7 @@ internal import MartletServer
 @main struct MartletMain {
     static func main() {
         StopSignals.hold()
+        Backtracer.announce()
         AllocatorTunables.apply()
         Signal.ignoreBrokenPipes()
         ProcessFacts.boundFreeMemory()
