@@ -39,6 +39,9 @@ struct Workload: Sendable {
         Workload("mget", "read several keys at once", [(.getMany, 100)]),
         Workload("mset", "overwrite several keys at once", [(.setMany, 100)]),
         Workload("ping", "send PING", [(.ping, 100)]),
+        Workload(
+            "mixed", "50 % reads, 25 % updates, 25 % increments",
+            [(.get, 50), (.set, 25), (.increment, 25)]),
         Workload("a", "YCSB A: 50 % reads, 50 % updates", [(.get, 50), (.set, 50)], .zipfian),
         Workload("b", "YCSB B: 95 % reads, 5 % updates", [(.get, 95), (.set, 5)], .zipfian),
         Workload("c", "YCSB C: reads only", [(.get, 100)], .zipfian),

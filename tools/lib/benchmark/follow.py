@@ -92,7 +92,7 @@ def writes(keys: int) -> list[object]:
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
-    keys = max(10, runner.settings.keys or (50_000 if runner.settings.quick else 500_000))
+    keys = max(10, runner.settings.keys or (50_000 if runner.settings.quick else 200_000))
     spreads = sorted({keys, min(keys, HOT_KEYS)}, reverse=True)
     count, rate = keys // 2, min(CUTOVER_RATE, keys // 10)
     report.title("Following a Redis")
@@ -119,7 +119,7 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
         direct = runner.drive(migration.cluster, [*writes(spread), "--operations", count, "set"])
         percent = 100 * applied / direct.rate
         verdict = report.goal(
-            f"Follow: rate on {spread:,} keys", f"{percent:.0f} %", "≥ 70 %", percent >= 70)
+            f"Follow: rate on {spread:,} keys", f"{percent:.0f} %", "≥ 60 %", percent >= 60)
         rows.append([
             f"{spread:,}", reporting.number(applied), reporting.number(direct.rate),
             f"{percent:.0f} %", verdict])

@@ -1,14 +1,16 @@
 """The `latency` section: clients' p99 and p99.9 during hints, repair, a join and backups."""
 
+import contextlib
 import shutil
 import statistics
+import sys
 import time
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
-from . import backup, faults, moves, repair, servers
+from . import backup, faults, moves, repair, servers, transactions
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any
@@ -26,19 +28,68 @@ LOAD_PART = 1 / 3
 # The nodes learn their usual latency in this time.
 LEAD_SECONDS = 6
 WORK_SECONDS_MAX = 600
-RATIOS_MAX = {"p99": 2, "p99.9": 3}
+WORKLOAD = "mixed"
+PERCENTILES = ("p99", "p99.9")
+# Of the p99 during the work to that beside the control.
+RATIO_MAX = 1.5
+LONG_PASSES = "martlet_loop_long_background_passes_total"
+PASSES = "martlet_loop_background_passes_total"
+# Uses the given part of a core, in bursts of half a millisecond.
+CONTROL = """
+import sys, time
+began, part = time.monotonic(), float(sys.argv[1])
+while True:
+    until = time.process_time() + 0.0005
+    while time.process_time() < until:
+        pass
+    time.sleep(max(0, began + time.process_time() / part - time.monotonic()))
+"""
 HINTS, IDLE_JOIN = "hint delivery", "a join without clients"
 AFTER_JOIN = "four nodes, no work"
 SPEED_UPS_MIN = {HINTS: 2, IDLE_JOIN: 3}
 
 
 @dataclass
-class Measurement:
+class Sample:
+    """What the clients saw for a while, and what the servers did meanwhile."""
+
     seconds: float
-    # Latencies in ms by percentile; empty without clients.
-    usual: dict[str, float]
-    during: dict[str, float]
+    # In ms by percentile; empty without clients.
+    latency: dict[str, float] = field(default_factory=dict)
     failed: int = 0
+    cores: float = 0
+    # The part of their time in which the loops were runnable, and had no core.
+    queued: float = 0
+    # Of the passes with timers or background work, those that spent more than 0.5 ms on it.
+    long_passes: float = 0
+
+
+@dataclass
+class Measurement:
+    usual: Sample
+    during: Sample
+    # Without the work, but beside a process that uses as much CPU.
+    control: Sample | None = None
+
+
+def queued_seconds(system: Untyped) -> float:
+    """The run-queue delay of one event loop, as the mean of all."""
+    delays = []
+    for pid in system.pids:
+        for task in Path(f"/proc/{pid}/task").iterdir():
+            # The thread may have ended.
+            with contextlib.suppress(OSError):
+                if (task / "comm").read_text().startswith("shard-"):
+                    delays.append(int((task / "schedstat").read_text().split()[1]) / 1e9)
+    return statistics.mean(delays)
+
+
+def totals(system: Untyped) -> list[float]:
+    passes = [0.0, 0.0]
+    # An earlier build lacks the metrics.
+    with contextlib.suppress(serving.StartError):
+        passes = [sum(failing.each_metric(system, name)) for name in (LONG_PASSES, PASSES)]
+    return [time.monotonic(), transactions.cpu_seconds(system), queued_seconds(system), *passes]
 
 
 class Cluster:
@@ -49,26 +100,41 @@ class Cluster:
         self.system = programs.start_martlet("Martlet", nodes=3, program=program, **moves.SETTINGS)
         self.entries = self.system.addresses[:2]
         self.rate = 0
-        self.before_join: dict[str, float] = {}
+        self.before_join = Sample(0)
         failing.Drive(programs, self.entries, "load", 60, *CLIENTS).finish()
 
     def maximum_rate(self) -> int:
-        figures = failing.Drive(self.programs, self.entries, "a", 3, *CLIENTS).finish()
+        figures = failing.Drive(self.programs, self.entries, WORKLOAD, 3, *CLIENTS).finish()
         return int(figures["operations_per_second"])
 
     def clients(self, seconds: float) -> Untyped:
         options = [*CLIENTS, "--rate", self.rate, "--connections", 64]
-        return failing.Drive(self.programs, self.entries, "a", seconds, *options)
+        return failing.Drive(self.programs, self.entries, WORKLOAD, seconds, *options)
 
-    def usual_latency(self) -> dict[str, float]:
-        self.runner.settle(self.system)
-        return dict(self.clients(self.runner.settings.seconds).finish()["latency_ms"])
-
-    def beside_clients(self, work: Callable[[], object], usual: dict[str, float]) -> Measurement:
-        clients, began = self.clients(WORK_SECONDS_MAX), time.monotonic()
+    def sample(self, work: Callable[[], object]) -> Sample:
+        clients, before = self.clients(WORK_SECONDS_MAX), totals(self.system)
         work()
-        seconds, figures = time.monotonic() - began, clients.stop()
-        return Measurement(seconds, usual, figures["latency_ms"], figures["failed"])
+        seconds, cpu, queued, long_passes, passes = (
+            after - first for after, first in zip(totals(self.system), before, strict=True))
+        figures = clients.stop()
+        return Sample(
+            seconds, figures["latency_ms"], figures["failed"], cpu / seconds, queued / seconds,
+            long_passes / max(1, passes))
+
+    def usual_latency(self) -> Sample:
+        self.runner.settle(self.system)
+        return self.sample(lambda: time.sleep(self.runner.settings.seconds))
+
+    def beside_clients(self, work: Callable[[], object], usual: Sample) -> Measurement:
+        during = self.sample(work)
+        # A join leaves a fourth node, which the control has too.
+        part = during.cores - self.usual_latency().cores
+        burner = self.programs.start(
+            [sys.executable, "-c", CONTROL, min(1, max(0.001, part))],
+            self.programs.new_directory())
+        control = self.sample(lambda: time.sleep(self.runner.settings.seconds))
+        burner.terminate()
+        return Measurement(usual, during, control)
 
     def expect(self, condition: Callable[[], object], pause: float = 0.25) -> None:
         self.system.expect("background work", condition, WORK_SECONDS_MAX, pause)
@@ -124,14 +190,14 @@ class Cluster:
 
     def after_join(self) -> Measurement:
         """What the fourth node's process and forwarding cost on shared cores, without any work."""
-        return Measurement(self.runner.settings.seconds, self.before_join, self.usual_latency())
+        return Measurement(self.before_join, self.usual_latency())
 
     def idle_join(self) -> Measurement:
         self.runner.settle(self.system)
         self.add_node()
         began = time.monotonic()
         self.expect(self.has_settled, pause=0.05)
-        return Measurement(time.monotonic() - began, {}, {})
+        return Measurement(Sample(0), Sample(time.monotonic() - began))
 
 
 # In this order on one cluster: the first writes the keys that the others copy.
@@ -141,29 +207,46 @@ CASES: dict[str, Callable[[Cluster], Measurement]] = {
 
 
 def median_seconds(rounds: list[Measurement]) -> float:
-    return statistics.median(each.seconds for each in rounds)
+    return statistics.median(each.during.seconds for each in rounds)
 
 
-def median_ratio(rounds: list[Measurement], name: str) -> float:
-    return statistics.median(each.during[name] / each.usual[name] for each in rounds)
+def ratios(rounds: list[Measurement]) -> list[float]:
+    """Of each round's p99 during the work to that beside its control."""
+    return [
+        each.during.latency["p99"] / each.control.latency["p99"] for each in rounds if each.control]
+
+
+HEADER = [
+    "seconds", *PERCENTILES, "cores", "waiting for a core", "p99 to the control's", "long passes",
+    "errors"]
 
 
 def cells(rounds: list[Measurement]) -> list[str]:
-    def latency(name: str) -> str:
-        usual = statistics.median(each.usual[name] for each in rounds)
-        during = statistics.median(each.during[name] for each in rounds)
-        return f"{usual:.2f}, {during:.2f} ({median_ratio(rounds, name):.1f} ×)"
+    def medians(figure: Callable[[Sample], float], form: str) -> str:
+        columns = zip(*((each.usual, each.during, each.control) for each in rounds), strict=True)
+        return ", ".join(
+            format(statistics.median(figure(each) for each in samples), form)
+            for samples in columns if samples[0])
 
+    seconds = f"{median_seconds(rounds):.2f}"
+    if not rounds[0].during.latency:
+        return [seconds, *[""] * (len(HEADER) - 1)]
+    own = ratios(rounds)
     return [
-        f"{median_seconds(rounds):.2f}",
-        *(latency(n) if rounds[0].usual else "" for n in RATIOS_MAX),
-        str(sum(each.failed for each in rounds))]
+        seconds, medians(lambda each: each.latency["p99"], ".1f"),
+        medians(lambda each: each.latency["p99.9"], ".1f"), medians(lambda each: each.cores, ".2f"),
+        medians(lambda each: each.queued, ".0%"),
+        f"{statistics.median(own):.2f} ({min(own):.2f}-{max(own):.2f})" if own else "",
+        medians(lambda each: each.long_passes, ".1%"),
+        str(sum(each.during.failed for each in rounds))]
 
 
 def judge(report: Untyped, case: str, own: list[Measurement], other: list[Measurement]) -> None:
-    for name, goal in RATIOS_MAX.items() if own[0].usual and case != AFTER_JOIN else ():
-        found = median_ratio(own, name)
-        report.goal(f"{name} during {case}", f"{found:.2f} ×", f"< {goal} ×", found < goal)
+    if ratios(own):
+        found = statistics.median(ratios(own))
+        report.goal(
+            f"p99 during {case}, to the control's", f"{found:.2f} ×", f"≤ {RATIO_MAX} ×",
+            found <= RATIO_MAX)
     if other and case in SPEED_UPS_MIN:
         found, goal = median_seconds(other) / median_seconds(own), SPEED_UPS_MIN[case]
         report.goal(
@@ -189,12 +272,15 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     report.title("Latency during background work")
     report.paragraph(
         f"Three nodes, n=3, r=2, w=2, `wal-sync 1000`. Clients of two nodes send {rate:,} requests"
-        " a second in an open loop, a third of the maximum; half are writes. The third node"
+        " a second in an open loop, a third of the maximum; half are GETs, and a quarter each"
+        " SETs and INCRs. The third node"
         f" receives {keys:,} new keys of {faults.VALUE_SIZE} bytes as hints, and later"
         f" {REPAIRED_PART:.0%} of them by anti-entropy. Then a fourth and a fifth node join."
-        " Latencies are in ms, before and during the work.")
+        " Latencies are in ms. Figures are from before the work, during it, and beside a control: a"
+        " process that uses as much CPU as the work did. A long pass spends more than 0.5 ms of CPU"
+        " time on timers and background work.")
     report.table(
-        ["", "build", "seconds", *RATIOS_MAX, "errors"],
+        ["", "build", *HEADER],
         [[*names, *cells(rounds)] for names, rounds in results.items()], numbers_from=2)
     for case in CASES:
         judge(report, case, results[case, "this"], results.get((case, "other"), []))

@@ -7,7 +7,7 @@ from typing import Callable
 
 from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
-from . import follow, latency, migration, outage, regions, replicated
+from . import costs, follow, latency, migration, outage, regions, replicated
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -263,7 +263,9 @@ def ycsb(programs, runner, report):
 SECTIONS = {
     "single": Section("one node against Redis, and $VALKEY and $KVROCKS if found", single),
     "cluster": Section("three nodes against one Redis, plain and cluster-aware", cluster),
-    "replicated": Section("INCR, HSET, lists and MGET on three nodes, beside Kvrocks", replicated.measure),
+    "replicated": Section("commands that read their keys on three nodes, beside Kvrocks", replicated.measure),
+    "layouts": Section("the same on five nodes, and on two shards", replicated.measure_layouts),
+    "costs": Section("their messages, allocations and copies; commands on many keys", costs.measure),
     "shards": Section("the cost of a request with 1, 2, 4 and 8 shards", shards.measure),
     "tls": Section("throughput with TLS as a ratio to without, beside Redis' ratio", tls.measure),
     "routing": Section("five nodes, plain and cluster-aware", routing),

@@ -26,7 +26,6 @@ CONNECTIONS = 48
 KEYS = 20_000
 VALUE_SIZE = 64
 MEMORY_MEBIBYTES = 1024
-READS_GOAL = 1.5
 
 LIMITER = "local n = redis.call('incr', KEYS[1]) redis.call('expire', KEYS[1], 600) return n"
 LIMITER_SHA = hashlib.sha1(LIMITER.encode()).hexdigest()
@@ -89,10 +88,11 @@ def connect(stack: contextlib.ExitStack, system: Untyped, index: int) -> Connect
     return stack.enter_context(contextlib.closing(Connection(address)))
 
 
-def drive(
+def exchange(
     system: Untyped, requests: list[bytes], lines: int, connections: int, seconds: float
-) -> tuple[float, float]:
-    """Round trips per second and per server CPU-second. Each connection has one in flight."""
+) -> tuple[int, float, float]:
+    """The round trips, their seconds and their server CPU-seconds. Each connection has one in
+    flight."""
     start = random.randrange(len(requests))
     supply = itertools.cycle(requests[start:] + requests[:start])
     with contextlib.ExitStack() as stack:
@@ -125,7 +125,15 @@ def drive(
         elapsed = time.monotonic() - began
     # Asynchronous replicas catch up.
     time.sleep(0.1)
-    return count / elapsed, count / (cpu_seconds(system) - cpu)
+    return count, elapsed, cpu_seconds(system) - cpu
+
+
+def drive(
+    system: Untyped, requests: list[bytes], lines: int, connections: int, seconds: float
+) -> tuple[float, float]:
+    """Round trips per second, and per server CPU-second."""
+    count, elapsed, cpu = exchange(system, requests, lines, connections, seconds)
+    return count / elapsed, count / cpu
 
 
 def run(
@@ -176,17 +184,6 @@ def compare(systems: list[Untyped], runner: Untyped, report: Untyped, is_synced:
     report.table(["", *(system.name for system in systems), "ratio ×1", "ratio ×3"], rows)
 
 
-def read_block_cost(system: Untyped, seconds: float) -> float:
-    """The server CPU time of 500 HGETs in a block, as a ratio to that of the same pipeline."""
-    keys = [f"hash:{index}" for index in range(500)]
-    with contextlib.ExitStack() as stack:
-        connect(stack, system, 0).pipeline([["HSET", key, "f", value()] for key in keys])
-    reads = b"".join(encode("HGET", key, "f") for key in keys)
-    _, plain = drive(system, [reads], 2 * len(keys), 1, seconds)
-    block = encode("MULTI") + reads + encode("EXEC")
-    return plain / drive(system, [block], 3 * len(keys) + 2, 1, seconds)[1]
-
-
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     for is_synced in (False, True):
         systems = start_systems(programs, is_synced)
@@ -196,9 +193,4 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
             " one shard. Operations per second and per server CPU-second, and Martlet's ratio to"
             " Kvrocks in the latter:")
         compare(systems, runner, report, is_synced)
-        for system in [] if is_synced else systems[1::2]:
-            cost = read_block_cost(system, runner.settings.seconds)
-            what = f"{system.name}: CPU time of a block of 500 HGETs as a ratio to the pipeline"
-            report.goal(what, f"{cost:.2f}", f"≤ {READS_GOAL:g} ×", cost <= READS_GOAL)
-            report.paragraph(f"{what}: {cost:.2f}.")
         programs.stop_all()
