@@ -13,6 +13,9 @@ public enum SystemClock {
     /// Microseconds since 1970, for who asks what time it is.
     public static func wallUs() -> UInt64 { read(CLOCK_REALTIME) / 1000 }
 
+    /// The CPU time of the calling thread. Unlike the other clocks, it takes a system call.
+    public static func threadCPUNs() -> UInt64 { read(CLOCK_THREAD_CPUTIME_ID) }
+
     public static func now() -> Now { Now(monotonicNs: monotonicNs(), wallMs: wallMs()) }
 
     /// Stops the calling thread: never a loop's.

@@ -184,6 +184,22 @@ private struct Foreground {
         #expect(shares.reduce(0, +) / Double(shares.count) > 0.5)
     }
 
+    @Test func `a burst shrinks to what a slow machine does in half a millisecond`() {
+        var pacer = Pacer()
+        var longestNs = 0
+        for step in 1...20_000 {
+            let nowNs = UInt64(step) * 1_000_000
+            let granted = pacer.grant(nowNs: nowNs)
+            pacer.spend(granted)
+            pacer.noteBackground(ns: UInt64(granted * 50))
+            if step > 15_000 { longestNs = max(longestNs, granted * 50) }
+            guard step % 10 == 0 else { continue }
+            for _ in 0..<20 { pacer.noteForeground(serviceNs: 1_000_000) }
+            pacer.tick(nowNs: nowNs)
+        }
+        #expect(300_000..<550_000 ~= longestNs)
+    }
+
     @Test func `work that begins anew begins slowly, and is soon as fast as it may`() {
         var load = Foreground()
         load.pass(seconds: 20, commands: 20, isWorking: false)

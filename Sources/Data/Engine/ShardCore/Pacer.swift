@@ -1,3 +1,5 @@
+internal import MartletEssentials
+
 /// Limits a shard's background work so that it does not raise clients' p99.
 ///
 /// Background work asks for a grant and reports what it spent. The shard reports what clients wait
@@ -43,10 +45,12 @@ public struct Pacer: Sendable {
     private static let levelMax = 1024
     private static let levelStart = 32
     private static let levelStep = 4
-    /// A burst is 2 ms of the rate, since timers have 1 ms resolution. Under load `burstMax` (about
-    /// 0.5 ms), plus half for arrears, bounds how long clients wait in one pass.
+    /// A burst is 2 ms of the rate, since timers have 1 ms resolution. Under load `burstMax`, plus
+    /// half for arrears, bounds how long clients wait in one pass. It follows the CPU time that
+    /// bursts take on this machine, so that a pass spends less than 0.5 ms.
     private static let burstsPerSecond = 500
-    private static let burstMax = 32 << 10
+    private static let burstSizes = (2 << 10)...(32 << 10)
+    private static let burstNsMax: UInt64 = 350_000
     private static let pauseNsMin: UInt64 = 1_000_000
     /// The time between baseline probes; much shorter while the baseline is uncertain.
     private static let probePeriodNs: UInt64 = 60_000_000_000
@@ -71,6 +75,9 @@ public struct Pacer: Sendable {
     /// The current pass and what it has spent.
     private var passNs: UInt64 = 0
     private var spentInPass = 0
+    /// Spent since `noteBackground`.
+    private var unreported = 0
+    private var burstMax = Self.burstSizes.upperBound
     /// Client requests from peers in this interval.
     private var peerRequests = 0
     private var probeIntervalsLeft = 0
@@ -111,6 +118,14 @@ public struct Pacer: Sendable {
 
     /// A pass's duration is how long clients' and peers' requests have waited.
     public mutating func notePass(ns: UInt64) { passes.note(ns: ns) }
+
+    /// The CPU time that a pass has spent on timers and background work.
+    public mutating func noteBackground(ns: UInt64) {
+        let spent = exchange(&unreported, with: 0)
+        guard !isIdle, spent >= burstMax / 2 else { return }
+        let wanted = ns > Self.burstNsMax ? burstMax * 3 / 4 : burstMax + burstMax / 64
+        burstMax = min(max(wanted, Self.burstSizes.lowerBound), Self.burstSizes.upperBound)
+    }
 
     /// Adjusts the rate at the end of an interval. Call it every few ms.
     public mutating func tick(nowNs: UInt64) {
@@ -215,7 +230,7 @@ public struct Pacer: Sendable {
         let burst = rate / Self.burstsPerSecond
         // The minimum rate takes precedence over `burstMax`.
         let leastBurst = settings.rateMin / Self.burstsPerSecond
-        return isIdle ? burst : min(burst, max(Self.burstMax, leastBurst))
+        return isIdle ? burst : min(burst, max(burstMax, leastBurst))
     }
 
     /// When the next grant is available, at least a timer's resolution from now.
@@ -229,6 +244,7 @@ public struct Pacer: Sendable {
     public mutating func spend(_ bytes: Int) {
         balance -= bytes
         spentInPass += bytes
+        unreported &+= bytes
         spentInInterval += bytes
     }
 
