@@ -54,5 +54,5 @@ public enum InjectedBug: CaseIterable, Sendable {
     case fallsBackWhenSlow, keepsNoReceipts, ignoresFences
     case trustsOneFence, trustsContestedReceipts, commitsWithoutLocks
     case storesIntentsWithoutLocks, skipsLockConfirmation, readsPassMajorityLocks
-    case bypassesSlowDecisions
+    case bypassesSlowDecisions, locksDifferingCopy, acknowledgesMissingIntent
 }

@@ -27,6 +27,7 @@ private enum Kind {
     static let inquiry: UInt8 = 19
     static let probe: UInt8 = 20
     static let forwardWithReceipt: UInt8 = 21
+    static let batch: UInt8 = 22
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
     static let differs: UInt8 = 35
@@ -38,6 +39,7 @@ private enum Kind {
     static let hintsKept: UInt8 = 41
     static let treeTold: UInt8 = 42
     static let found: UInt8 = 43
+    static let batchServed: UInt8 = 44
     static let epochTold: UInt8 = 48
     static let control: UInt8 = 64
 }
@@ -85,6 +87,14 @@ extension PeerMessage {
             bytes.appendVarint(id)
             key.encode(into: &bytes)
             write.encode(into: &bytes)
+        case .batch(let id, let batch):
+            bytes.append(Kind.batch)
+            bytes.appendVarint(id)
+            batch.encode(into: &bytes)
+        case .batchServed(let id, let declined):
+            bytes.append(Kind.batchServed)
+            bytes.appendVarint(id)
+            bytes.appendSized(declined)
         case .inquiry, .probe, .found: encodeRecovery(into: &bytes)
         case .cellsWanted(let id, let key, let query):
             bytes.append(Kind.cellsWanted)
@@ -233,7 +243,7 @@ extension PeerMessage {
             for refusal in refused { refusal.encode(into: &bytes) }
         case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
             .wait, .bound, .log, .intent, .propose, .inquiry, .probe, .found, .cellsWanted, .wrote,
-            .wroteBeside, .epochTold,
+            .wroteBeside, .epochTold, .batch, .batchServed,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
         }
@@ -303,6 +313,9 @@ extension PeerMessage {
         case Kind.propose:
             self = .propose(
                 id: id, key: try PeerKey(from: &reader), try ProposedWrite(from: &reader))
+        case Kind.batch: self = .batch(id: id, try KeyBatch(from: &reader))
+        case Kind.batchServed:
+            self = .batchServed(id: id, declined: try reader.readSized(max: KeyBatch.itemsMax))
         case Kind.inquiry:
             self = .inquiry(id: id, key: try PeerKey(from: &reader), try Inquiry(from: &reader))
         case Kind.probe: self = .probe(id: id, key: try PeerKey(from: &reader))
@@ -459,7 +472,7 @@ extension ByteReader {
         return (flags & 1 != 0, flags & 2 != 0)
     }
 
-    fileprivate mutating func readFlag() throws(DecodingError) -> Bool {
+    mutating func readFlag() throws(DecodingError) -> Bool {
         switch try readByte() {
         case 0: return false
         case 1: return true

@@ -44,8 +44,10 @@ public enum PeerMessage: Sendable, Equatable {
     indirect case intent(
         id: UInt64, key: PeerKey, TransactionID, record: [UInt8], wantsDurability: Bool)
     /// Accept this write and answer `wrote`, or refuse it and store nothing. Acceptance releases
-    /// its lock. From feature level 5 on, as are the next two.
+    /// its lock. From feature level 5 on, as are the next three.
     indirect case propose(id: UInt64, key: PeerKey, ProposedWrite)
+    /// Answer `batchServed`.
+    indirect case batch(id: UInt64, KeyBatch)
     /// Answer `found`.
     indirect case inquiry(id: UInt64, key: PeerKey, Inquiry)
     /// Answer `same` once the key is loaded and all writes so far are stored.
@@ -73,6 +75,8 @@ public enum PeerMessage: Sendable, Equatable {
     case treeTold(id: UInt64, TreeResponse)
     case epochTold(id: UInt64, epoch: UInt64)
     indirect case found(id: UInt64, Finding)
+    /// All keys of a batch are served, except those at these indexes.
+    case batchServed(id: UInt64, declined: [UInt8])
     case same(id: UInt64)
     /// The sender's own object, empty when it has none.
     case differs(id: UInt64, record: [UInt8])
@@ -90,13 +94,11 @@ public enum PeerMessage: Sendable, Equatable {
         switch self {
         case .wrote(let id, _), .wroteBeside(let id, _, _, _), .same(let id), .differs(let id, _),
             .forwarded(let id, _), .found(let id, _), .refused(let id, _),
-            .handedOver(let id, _, _), .treeTold(let id, _):
+            .handedOver(let id, _, _), .treeTold(let id, _), .batchServed(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
             .lock, .unlock, .intent, .propose, .inquiry, .probe, .cellsWanted, .wait, .bound, .log,
-            .hintsKept, .epochTold,
-            .executed,
-            .control:
+            .batch, .hintsKept, .epochTold, .executed, .control:
             nil
         }
     }
@@ -110,13 +112,11 @@ public enum PeerMessage: Sendable, Equatable {
         case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _, _),
             .forward(let id, _, _), .hint(let id, _, _, _, _), .handoff(let id, _),
             .tree(let id, _), .propose(let id, _, _), .inquiry(let id, _, _), .probe(let id, _),
-            .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _):
+            .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _),
+            .batch(let id, _):
             id == 0 ? nil : id
         case .unlock, .wait, .bound, .log, .hintsWanted, .epochWanted, .execute, .wrote,
-            .wroteBeside,
-            .handedOver,
-            .hintsKept,
-            .treeTold,
+            .wroteBeside, .handedOver, .hintsKept, .treeTold, .batchServed,
             .epochTold, .same, .differs, .found, .forwarded, .executed, .refused, .control:
             nil
         }
@@ -131,13 +131,8 @@ public enum PeerMessage: Sendable, Equatable {
         case .forward(_, let consistency, _): consistency.timeoutMs
         case .propose(_, _, let write): write.timeoutMs
         case .unlock, .intent, .inquiry, .probe, .found, .cellsWanted, .wait, .bound, .log, .hint,
-            .handoff, .hintsWanted,
-            .tree,
-            .treeTold,
-            .epochWanted,
-            .execute,
-            .wrote,
-            .wroteBeside,
+            .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
+            .batch, .batchServed,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:
             Self.unlimitedPatienceMs
@@ -169,13 +164,8 @@ public enum PeerMessage: Sendable, Equatable {
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
         case .unlock, .intent, .inquiry, .probe, .found, .cellsWanted, .wait, .bound, .log, .hint,
-            .handoff, .hintsWanted,
-            .tree,
-            .treeTold,
-            .epochWanted,
-            .execute,
-            .wrote,
-            .wroteBeside,
+            .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
+            .batch, .batchServed,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:
             return self

@@ -1,7 +1,10 @@
 import Foundation
+import MartletCausality
 import MartletEssentials
 import MartletInjection
 import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
 import MartletRESP
 import MartletRecords
 import Testing
@@ -58,6 +61,8 @@ private enum CounterExamples {
 
     static func setBesideIncrement() throws -> Bool {
         let stage = try StagedCluster()
+        // Node 2 then locks the key.
+        try stage.send("SET k 0", at: 3)
         stage.hold(from: [1, 3], to: [2])
         let (increment, set) = try (stage.send("INCR k", at: 2), stage.send("SET k 100", at: 3))
         stage.release(from: [1], to: [2])
@@ -80,12 +85,13 @@ private enum CounterExamples {
 
     static func ownLeaseEnds() throws -> Bool {
         let stage = try StagedCluster()
+        try stage.send("RPUSH k 1 2", at: 1)
         stage.hold(from: [1], to: [2])
-        let first = try stage.send("INCR k", at: 1)
+        let first = try stage.send("LPOP k", at: 1)
         let lockRequests = stage.cluster.network.takeHeld(.init(from: 1, to: 2))
         stage.releaseAll()
         stage.cluster.wait(ms: 2100)
-        let (second, _) = try stage.sendUntilProposed("INCR k", at: 3)
+        let (second, _) = try stage.sendUntilProposed("LPOP k", at: 3)
         for envelope in lockRequests { stage.cluster.mail.planArrival(envelope) }
         stage.cluster.wait(ms: 1)
         stage.releaseAll()
@@ -149,7 +155,7 @@ private enum CounterExamples {
     // MARK: Receipts
 
     /// An `INCR` through a node that is no replica, up to its proposal.
-    private static func forwardIncrement() throws -> (
+    static func forwardIncrement() throws -> (
         stage: StagedCluster, client: ClientConnection, coordinator: Int, others: [Int]
     ) {
         let stage = try StagedCluster(nodes: 4)
@@ -245,6 +251,47 @@ private enum CounterExamples {
         let play = try #require(CounterExamples.all.first { $0.bug == bug }).play
         #expect(try play())
         #expect(try !injecting(bug, play))
+    }
+
+    /// The coordinator hears nothing, so the write is fenced and done by another.
+    @Test func `replicas are equal after a coordinator has given up a forwarded write`() throws {
+        let (stage, client, coordinator, others) = try CounterExamples.forwardIncrement()
+        stage.hold(from: stage.nodes, to: [coordinator])
+        stage.cluster.wait(ms: 3500)
+        #expect(try stage.reply(client) == "1")
+        stage.releaseAll()
+        stage.cluster.wait(ms: 3000)
+        let key = ObjectKey(Array("k".utf8))
+        let copies = (others + [coordinator]).map { stage.cluster.held(key, by: $0)?.context }
+        #expect(copies.allSatisfy { $0 != nil && $0 == copies[0] })
+    }
+
+    @Test func `a write takes locks only if a collision is likely or costly`() throws {
+        let stage = try StagedCluster()
+        func locks(_ text: String, at node: Int = 1) throws -> Bool {
+            try stage.messages(of: text, at: node).contains {
+                if case .lock = $0 { true } else { false }
+            }
+        }
+        #expect(try !locks("INCR k") && !locks("INCR k") && !locks("RPUSH list a b"))
+        #expect(try locks("RPOP list"), "a pop")
+        #expect(try locks("SET k 0 NX"), "it seems to change nothing")
+        #expect(try locks("INCR k", at: 2), "another coordinator has just written the key")
+        stage.cluster.wait(ms: 1100)
+        #expect(try !locks("INCR k"))
+        stage.cluster.pause(3)
+        try stage.send("INCR first", at: 1)
+        stage.cluster.wait(ms: 10)
+        #expect(try locks("INCR second"), "a replica is silent")
+    }
+
+    @Test func `a write that is evaluated on a stale copy runs again`() throws {
+        let stage = try StagedCluster()
+        stage.cluster.network.rules[.init(from: 2, to: 1)] = .lose
+        try stage.send("SET k 5", at: 2)
+        stage.releaseAll()
+        #expect(try stage.ask("INCR k", at: 1) == "6")
+        #expect(try stage.test.plane(1).counters.proposalsRefused == 1)
     }
 
     @Test func `a SET is stored beside a restored replica only once the third is gone`() throws {

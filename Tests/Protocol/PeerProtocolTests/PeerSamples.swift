@@ -32,7 +32,21 @@ enum PeerSamples {
     }()
 
     /// One of each kind.
-    static let all = others + proposals + logBodies.map { .log(LogMessage(position: 1 << 60, $0)) }
+    static let all =
+        others + proposals + batches + logBodies.map { .log(LogMessage(position: 1 << 60, $0)) }
+
+    private static let batches: [PeerMessage] = {
+        let id = TransactionID(driver: NodeNumber(rawValue: 2), run: 3, serial: 4)
+        let claim = TransactionClaim(id: id, leaseMs: 5, mayWrite: true, mayWait: false)
+        let batches = [
+            KeyBatch(
+                .check(sinceNs: 6), [.init(key, fingerprint: 7), .init(key, fingerprint: .max)]),
+            KeyBatch(.lock(claim, sinceNs: 8), [.init(key, fingerprint: 9)]),
+            KeyBatch(.prepare(id, wantsDurability: true), [.init(key, record: [1, 2])]),
+            KeyBatch(.commit(id, wantsDurability: false), [.init(key), .init(key)]),
+        ]
+        return batches.map { .batch(id: 30, $0) } + [.batchServed(id: 30, declined: [0, 255])]
+    }()
 
     private static let proposals: [PeerMessage] = {
         let node = NodeNumber(rawValue: 258)

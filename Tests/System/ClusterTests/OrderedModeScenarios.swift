@@ -162,9 +162,9 @@ extension ClusterScenarios.OrderedModeScenarios {
             try cluster[0].martletctl("keyspace", "set", "fast:", "mode=available").isSuccess
         }
         #expect(try cluster[0].martletctl("explain", "fast:a").output.contains("mode = available"))
-        _ = try cluster[0].call("INCR", "fast:a")
+        _ = try cluster[0].call("LPOP", "fast:a")
         #expect(try cluster[0].metric("martlet_lock_rounds_total") == 0)
-        _ = try cluster[0].call("INCR", "a")
+        _ = try cluster[0].call("LPOP", "a")
         #expect(try cluster[0].metric("martlet_lock_rounds_total") > 0)
         let refused = try cluster[0].martletctl("keyspace", "set", "fast:", "mode=quick")
         #expect(

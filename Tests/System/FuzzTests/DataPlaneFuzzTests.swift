@@ -60,10 +60,13 @@ private final class Victim {
         for (index, object) in Samples.objects.enumerated() {
             let key = keys[index % keys.count]
             let peerKey = PeerKey(position: key.position.rawValue, bytes: key.bytes)
+            let item = KeyBatch.Item(peerKey, fingerprint: object.fingerprint)
             messages += [
                 .write(id: 5, key: peerKey, wantsDurability: true, record: object.encoded()),
                 .check(id: 6, key: peerKey, fingerprint: object.fingerprint),
                 .differs(id: 7, record: object.encoded()),
+                .batch(id: 8, KeyBatch(.check(sinceNs: 1), [item])),
+                .batchServed(id: 9, declined: [0, 255]),
             ]
         }
         let consistency = PeerConsistency(r: 2, w: 2, pr: 0, pw: 0, dw: 0, timeoutMs: 100)

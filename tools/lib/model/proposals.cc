@@ -12,8 +12,12 @@ void Protocol::runLockRound(int id, int key) {
     const int own = branch.coordinator;
     const bool holdsOwn = now.replicas[key][own].lock == id;
     const bool hasMajority = isMajority(branch.stage, branch.granted);
-    const bool isSet = scenario.requests[id].kind == Kind::set;
-    if (holdsOwn && (hasMajority || (isSet && targetsOf(branch)))) {
+    // An update without the other locks may collide as a SET may, so the `death/` cases lack it.
+    const Request& request = scenario.requests[id];
+    const bool isUnlocked =
+        request.kind == Kind::update && !request.isForwarded && allows(Fault::lostLocks);
+    const bool needsLocks = request.kind != Kind::set && !isUnlocked;
+    if (holdsOwn && (hasMajority || (!needsLocks && targetsOf(branch)))) {
         State& next = step("evaluates", id, key, own);
         merge(next, key, own, branch.seen);
         Branch& after = next.commands[id].branches[key];

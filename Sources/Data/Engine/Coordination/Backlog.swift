@@ -54,6 +54,7 @@ extension Coordination {
     mutating func noteLost(
         _ node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        dissolveBatches(failedAt: node, &store, &context)
         dropLocks(of: node, &store, &context)
         let ids =
             reads.rounds.ids.filter { reads.rounds[$0]?.awaitedNodes.contains(node) == true }

@@ -31,7 +31,9 @@ struct Coordination: Sendable {
     var storeWaiters = StoreWaiters()
     var reads = ReadRounds()
     var writes = WriteRounds()
+    var batchRounds = BatchRounds()
     var proposals = Proposals()
+    var collisions = Collisions()
     var receipts = Receipts()
     var remoteWrites = RemoteWrites()
     var lastWrites = LastWrites()
@@ -55,6 +57,7 @@ struct Coordination: Sendable {
     var stalledPeers = StalledPeers()
     /// Of `reviewStalls`.
     var nextReviewNs: UInt64 = 0
+    var nextHoldersReviewNs: UInt64 = 0
     var levelSwitch: LevelSwitch?
 
     /// The bounds on commands without a reply, and on the size of their values.
@@ -187,7 +190,10 @@ struct Coordination: Sendable {
         if !stalledPeers.isEmpty {
             stalledPeers.noteResponse(to: message.answeredID, from: node, &context)
         }
+        collisions.noteResponse(from: node)
         switch message {
+        case .batchServed(let id, let declined):
+            noteBatch(id, declined: declined, by: node, &store, &context)
         case .same(let id) where FlightKind(of: id) == .validation:
             participant.noteValidation(id, isSame: true, by: node, &replies, &context)
         case .differs(let id, let record) where FlightKind(of: id) == .validation:
@@ -223,7 +229,7 @@ struct Coordination: Sendable {
         // Requests, and responses to Maintenance.
         case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
             .handoff, .wait, .bound, .log, .intent, .propose, .inquiry, .probe, .cellsWanted,
-            .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
+            .batch, .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
         }
     }
@@ -244,6 +250,7 @@ struct Coordination: Sendable {
             advance(lane, Turn(), &store, &context)
         case .intent: participant.noteIntent(id, isStored: false, by: node, &replies, &context)
         case .validation: participant.noteValidation(id, isSame: nil, by: node, &replies, &context)
+        case .batch: dissolve(batch: id, failedAt: node, &store, &context)
         case .handoff, nil: break
         }
     }
@@ -256,7 +263,7 @@ struct Coordination: Sendable {
                 switch FlightKind(of: id) {
                 case .read: reads.rounds.update(id) { $0.readFields() }
                 case .write: writes.rounds.update(id) { $0.readFields() }
-                case .forward, .handoff, .intent, .validation, nil: nil
+                case .forward, .handoff, .intent, .validation, .batch, nil: nil
                 }
             guard let found else { continue }
             sum &+= found.sum
@@ -279,6 +286,7 @@ struct Coordination: Sendable {
         if !store.copies.incoming.isEmpty { abandonReadsOfCopiedKeys(&store, &context) }
         replies.failedWrites.tick(nowNs: context.now.monotonicNs)
         if !stalledPeers.isEmpty { stalledPeers.tick(&context) }
+        if batchRounds.rounds.count > 0 { reviewBatches(&store, &context) }
         reviewStalls(&store, &context)
         tickRegions(&context)
         precomputations.tick(&replies, &context)
@@ -359,7 +367,7 @@ extension Coordination {
             || logs.lockCount > 0 || !remoteWrites.isEmpty
     }
     @inline(__always) var writesCount: Int {
-        writes.rounds.count + queues.clearedWritesCount
+        writes.rounds.count + batchRounds.commitCount + queues.clearedWritesCount
             + logs.active.count { logs.all[$0.index].replica.contains { _, _ in true } }
     }
     @inline(__always) var writeBytes: Int { writes.bytes }
@@ -385,6 +393,7 @@ extension Coordination {
             ("proposals", proposals.isEmpty), ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
             ("transactions", replies.transactions.holdsNothing && participant.branches.isEmpty),
+            ("batches of keys", batchRounds.commandCount == 0 && batchRounds.returned.isEmpty),
             ("prepared writes", participant.intentRounds.count == 0),
             ("validations", participant.validations.count == 0),
             ("locks", lockService.keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
@@ -421,6 +430,7 @@ extension Coordination: InFlightRequests {
             $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
         }
             <= min(startedNs, .max - 1) || logs.isLogging(in: positions, startedNs: startedNs)
+            || batchRounds.isCommitting(in: positions, startedNs: startedNs)
             || lockService.intents.doubtCount > 0 && lockService.intents.containsKey(in: positions)
             || participant.branches.all.contains {
                 $0.startedNs <= startedNs && positions.contains($0.key.position)

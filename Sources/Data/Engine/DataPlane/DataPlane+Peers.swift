@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletPeerProtocol
+internal import MartletPlacement
 
 /// Routing peers' messages.
 extension DataPlane {
@@ -29,6 +30,10 @@ extension DataPlane {
         case .write, .check, .lock, .unlock, .intent, .propose, .inquiry, .probe, .cellsWanted,
             .forward, .hint, .epochWanted:
             coordination.serve(message, from: node, link: link, header, &store, &context)
+        case .batch(let id, let batch):
+            prefetch(batch)
+            let requester = PeerRequester(node: node, link: link, id: id, header: header)
+            coordination.serve(batch, requester, &store, &context)
         case .wait(let message):
             blocking.receive(message, from: node, link: link, &store, &context)
         case .bound(let message): eviction.receive(message, from: node, &context)
@@ -44,7 +49,7 @@ extension DataPlane {
         case .hintsWanted(let id, let key):
             maintenance.listHints(of: key, id: id, link: link, &store, &context)
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
-            .found, .forwarded, .refused:
+            .found, .batchServed, .forwarded, .refused:
             guard Maintenance.awaits(message) else {
                 return coordination.noteResponse(message, from: node, &store, &context)
             }
@@ -53,6 +58,14 @@ extension DataPlane {
             if !wasFresh { coordination.reviewConfirmation(&context) }
         // The server handles these: they are about a node, not a key.
         case .control, .execute, .executed: break
+        }
+    }
+
+    private mutating func prefetch(_ batch: KeyBatch) {
+        switch batch.action {
+        case .check, .lock: prefetch(batch.items.map { .read(Position(rawValue: $0.key.position)) })
+        // Their locks have just brought the entries into the processor's cache.
+        case .prepare, .commit: break
         }
     }
 }

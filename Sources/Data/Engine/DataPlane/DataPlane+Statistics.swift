@@ -117,6 +117,14 @@ extension DataPlane {
     public var hasOpenBatch: Bool { context.batches.hasStores }
     public mutating func readHasOpenBatch() -> Bool { context.batches.hasStores }
 
+    /// Whether background work has asked for this read.
+    public mutating func readIsInBackground(_ token: ReadToken) -> Bool {
+        token.family == .objects && store.isReadingAhead(token.number)
+    }
+
+    /// Whether batches of keys wait for `passEnding`.
+    public mutating func readAwaitsPassEnd() -> Bool { coordination.batchRounds.isDue }
+
     /// When a request or background work next needs `ticked`; .max for never. Read it at the end of
     /// a pass, so that requests answered in time cost no timer.
     @inline(__always) public var nextWakeNs: UInt64 {

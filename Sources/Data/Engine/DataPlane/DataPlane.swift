@@ -85,6 +85,8 @@ public struct DataPlane: Sendable {
         case .compareNow(let choice): maintenance.compareNow(choice, now)
         case .peerSupportsTrees(let node, let shards):
             maintenance.noteSupportsTrees(node, shards: shards)
+            let isSame = shards == context.settings.shards
+            coordination.batchRounds.shardCounts[node] = isSame ? nil : max(1, shards)
         case .linkClosed(let node):
             context.routing.setReachable(node, false)
             maintenance.noteLinkClosed(to: node)
@@ -154,6 +156,7 @@ public struct DataPlane: Sendable {
         case .hintLimitsChanged(let bytesMax, let ageMsMax):
             (context.settings.hintBytesMax, context.settings.hintAgeMsMax) = (bytesMax, ageMsMax)
         case .journalLimitChanged(let bytesMax): store.journals.bytesMax = bytesMax
+        case .passEnding: coordination.sendBatches(&store, &context)
         case .ticked: tick()
         }
         if context.notices.pending > 0 || coordination.isTransactionDue { deliverNotices() }

@@ -3,26 +3,6 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// The sender of a request that a job serves.
-struct PeerRequester: Sendable {
-    let node: NodeNumber
-    let link: LinkID
-    let id: UInt64
-    let header: PeerFrameHeader
-
-    /// Whether a round of tombstone GC waits for the response.
-    var isPurge: Bool { BackgroundRequestKind(of: id) == .purge }
-
-    func respond(
-        _ response: some MaintenanceResponse, after hold: Hold = .none,
-        _ context: inout ShardContext
-    ) { context.effects.append(.answer(link, response.message(id: id), after: hold)) }
-
-    func refuse(_ refusal: PeerMessage.Refusal, _ context: inout ShardContext) {
-        context.refuse(id, refusal, link)
-    }
-}
-
 /// Checking peers' requests against the topology, and passing them to the jobs that serve them.
 extension Maintenance {
     /// Refuses a request that would exchange data with a replica whose purge watermark is unknown.

@@ -180,11 +180,12 @@ extension ReplicaStore {
     }
 
     /// Gives the key a new actor of this node, which every write that follows it here will know.
-    mutating func storeNewActor(_ handle: CacheHandle, _ context: inout ShardContext) {
+    /// Returns what `store` does.
+    mutating func storeNewActor(_ handle: CacheHandle, _ context: inout ShardContext) -> [UInt8] {
         snapshotBeforeChange(handle)
         renewActor(handle: handle, &context)
         prune(handle: handle, &context)
-        store(handle: handle, &context)
+        return store(handle: handle, &context)
     }
 
     /// - Parameter mayBeMerged: whether its record may be merged although this node has not.

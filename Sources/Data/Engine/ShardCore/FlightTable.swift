@@ -8,6 +8,7 @@ enum FlightKind: UInt64, Sendable {
     case handoff = 3
     case intent = 4
     case validation = 5
+    case batch = 6
 
     init?(of id: UInt64) { self.init(rawValue: id >> 32 & 15) }
 
@@ -69,6 +70,22 @@ struct FlightTable<Flight: InFlight>: Sendable {
     /// Nil if the request has ended.
     subscript(id: UInt64) -> Flight? {
         holds(id) ? places[Int(UInt32(truncatingIfNeeded: id))].flight : nil
+    }
+
+    /// A request that has not ended. Unlike `update`, it lets a value be moved into the request.
+    subscript(existing id: UInt64) -> Flight {
+        get {
+            guard let flight = self[id] else { fatalError("the request has ended") }
+            return flight
+        }
+        @inline(__always) _modify {
+            let index = Int(UInt32(truncatingIfNeeded: id))
+            guard holds(id), var flight = places[index].flight.take() else {
+                fatalError("the request has ended")
+            }
+            defer { places[index].flight = flight }
+            yield &flight
+        }
     }
 
     func holds(_ id: UInt64) -> Bool {

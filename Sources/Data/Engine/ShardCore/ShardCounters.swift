@@ -26,6 +26,8 @@ public struct ShardCounters: Sendable, Equatable {
     public var coverings: UInt64 = 0
     /// Read rounds that locked their key, and locks that were given up or expired.
     public var lockRounds: UInt64 = 0
+    /// Keys that have left a `BatchRound`.
+    public var unbatchedKeys: UInt64 = 0
     public var lockTimeouts: UInt64 = 0
     /// Proposals that were made, that all replicas refused, and whose outcome stayed unknown.
     public var proposals: UInt64 = 0

@@ -48,6 +48,7 @@ extension Shard: PeerHost {
             .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key, _),
             .probe(_, let key):
             position = Position(rawValue: key.position)
+        case .batch(_, let batch): position = Position(rawValue: batch.items[0].key.position)
         case .wait(let message): position = Position(rawValue: message.key.position)
         case .bound(let message): position = Position(rawValue: message.position)
         case .log(let message): position = Position(rawValue: message.position)
@@ -72,7 +73,7 @@ extension Shard: PeerHost {
             return clients.serve(arguments, from: node, done: done)
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
-            .found, .forwarded, .executed, .refused, .control:
+            .found, .batchServed, .forwarded, .executed, .refused, .control:
             return
         }
         let target = services.shard(of: position)
@@ -100,6 +101,8 @@ extension Shard: PeerHost {
             lookup = .read(Position(rawValue: key.position))
         } else if case .lock(_, let key, _, _, _) = message {
             lookup = .read(Position(rawValue: key.position))
+        } else if message.isOfBackgroundWork {
+            return applyInBackground(.received(consume message, from: node, link: link, header))
         } else if case .forward = message {
             // Whether it may still begin depends on the clock, which has just been read.
             return apply(.received(consume message, from: node, link: link, header))
@@ -121,6 +124,8 @@ extension Shard: PeerHost {
             clients.calls.answered(id, reply, by: node)
         } else if case .control(let bytes) = message {
             control?.receive(bytes, from: node, link: link)
+        } else if message.isOfBackgroundWork {
+            applyInBackground(.received(consume message, from: node, link: link, header))
         } else {
             let lookup = message.answeredID.map { Prefetch.Lookup.response(id: $0) }
             enqueue(.received(consume message, from: node, link: link, header), lookup)
@@ -184,5 +189,19 @@ extension Shard: PeerHost {
     func hear(_ header: PeerFrameHeader, from node: NodeNumber) {
         guard header.epoch > topology.epoch else { return }
         services.mailboxes[0].send(.heard(epoch: header.epoch, from: node))
+    }
+}
+
+extension PeerMessage {
+    @inline(__always)
+    fileprivate var isOfBackgroundWork: Bool {
+        switch self {
+        case .handoff, .handedOver, .tree, .treeTold: true
+        case .write, .hint, .hintsWanted, .epochWanted, .check, .lock, .unlock, .intent, .propose,
+            .batch, .inquiry, .probe, .cellsWanted, .wait, .bound, .log, .forward, .execute, .wrote,
+            .wroteBeside, .hintsKept, .epochTold, .found, .batchServed, .same, .differs, .forwarded,
+            .executed, .refused, .control:
+            false
+        }
     }
 }

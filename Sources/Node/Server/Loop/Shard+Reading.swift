@@ -57,7 +57,11 @@ extension Shard {
         for answer in answers {
             switch answer {
             case .read(let token, let outcome, let reserved):
-                apply(.read(token, outcome))
+                if isInBackground(token) {
+                    applyInBackground(.read(token, outcome))
+                } else {
+                    apply(.read(token, outcome))
+                }
                 loads.room.release(reserved)
             case .postponed(let load): loads.postpone(load)
             }
@@ -75,7 +79,7 @@ extension Shard {
             }
         let isAccepted = workers.submit {
             work.carryOut(services) { result in
-                mailbox.send(.call { $0.shard?.apply(.bulkDone(result)) })
+                mailbox.send(.call { $0.shard?.applyInBackground(.bulkDone(result)) })
             }
         }
         if !isAccepted { apply(.bulkDone(work.failure)) }

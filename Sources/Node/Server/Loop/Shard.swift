@@ -91,6 +91,7 @@ final class Shard {
     private var wakeNs = UInt64.max
     private var damagedRecords: UInt64 = 0
     private var passCount: UInt64 = 0
+    private var backgroundTime = BackgroundTime()
     private var verification: VerificationWatch
     private var topologyWaiters: [(batch: UInt64, done: () -> Void)] = []
 
@@ -170,7 +171,15 @@ final class Shard {
         applyAlone(event)
     }
 
-    /// The same later in this pass, together with others.
+    /// The same for timers and background work, whose CPU time is measured.
+    func applyInBackground(_ event: consuming ShardEvent) {
+        drainIntake()
+        let startNs = SystemClock.threadCPUNs()
+        applyAlone(event)
+        backgroundTime.add(ns: SystemClock.threadCPUNs() - startNs)
+    }
+
+    /// Like `apply`, but later in this pass, together with others.
     func enqueue(_ event: consuming ShardEvent, _ lookup: Prefetch.Lookup? = nil) {
         if intake.append(event, lookup) { drainIntake() }
     }
@@ -214,6 +223,8 @@ final class Shard {
     /// Whether anybody still waits for what is read.
     func awaits(_ token: ReadToken) -> Bool { dataPlane.readAwaits(token) }
 
+    func isInBackground(_ token: ReadToken) -> Bool { dataPlane.readIsInBackground(token) }
+
     /// Brings a command to the shard of its key.
     func submit(_ request: consuming Request) {
         if hotKeys.isDue() { hotKeys.sample(request.operation, on: request.key) }
@@ -242,7 +253,9 @@ final class Shard {
     var loopStatistics: LoopStatistics {
         LoopStatistics(
             passes: passCount, writeBatches: pass.closedBatch, framesSent: peers.frameCount,
-            shardMessages: mail.sentCount)
+            messagesSent: peers.messageCount, shardMessages: mail.sentCount,
+            backgroundPasses: backgroundTime.passes,
+            longBackgroundPasses: backgroundTime.longPasses)
     }
 
     var moveProgress: MoveProgress { clients.holdingBack(dataPlane.maintenanceStatus.moveProgress) }
@@ -279,7 +292,7 @@ final class Shard {
                 serve(message.waited(ms: waitedMs), from: node, link: link, header)
             case .answer(let link, let message): peers.answer(link, message)
             case .loaded(let answers): finishLoads(answers)
-            case .scanned(let token, let outcome): apply(.scanned(token, outcome))
+            case .scanned(let token, let outcome): applyInBackground(.scanned(token, outcome))
             case .durable(let batch): noteDurable(batch)
             case .lateBatchWritten(let batch):
                 judgeDisk()
@@ -450,6 +463,7 @@ final class Shard {
         drainIntake()
         submitLoads()
         commit()
+        if dataPlane.readAwaitsPassEnd() { apply(.passEnding) }
         mail.flush()
         let feed = clients.feed
         if feed.hasWork { feed.endPass() }
@@ -468,7 +482,9 @@ final class Shard {
         }
         mail.flush()
         let hasWork = hasMore || !intake.isEmpty || loads.canBegin || feed.hasWork
-        if hasWork || dataPlane.readHasOpenBatch() { loop.requestPass() }
+        if hasWork || dataPlane.readHasOpenBatch() || dataPlane.readAwaitsPassEnd() {
+            loop.requestPass()
+        }
         setWakeTimer(toNs: wakeNs)
         if isSyncWanted {
             pass.wantSync()
@@ -481,6 +497,7 @@ final class Shard {
     /// Reads the clock once more a pass: how long it took is how long others have waited.
     private func notePass() {
         passCount += 1
+        if case let ns = backgroundTime.endPass(), ns > 0 { dataPlane.pacer.noteBackground(ns: ns) }
         let startedNs = loop.passStartNs
         let endedNs = SystemClock.monotonicNs()
         dataPlane.notePass(ns: endedNs - min(startedNs, endedNs), now: now)
@@ -629,7 +646,7 @@ final class Shard {
     /// Commands on large values come last, and are stored apart: who has sent something small by
     /// now is answered before them.
     private func tickDataPlane() {
-        guard dataPlane.readHeavyWorkNs() < .max else { return apply(.ticked) }
+        guard dataPlane.readHeavyWorkNs() < .max else { return applyInBackground(.ticked) }
         isTickLeft = true
         loop.requestPass()
     }

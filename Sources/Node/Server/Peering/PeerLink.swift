@@ -553,10 +553,9 @@ extension PeerMessage {
     fileprivate var isAnsweredSoon: Bool {
         switch self {
         case .write(let id, _, _, _, _, _, _), .intent(let id, _, _, _, _): id != 0
-        case .check, .propose, .inquiry, .probe: true
+        case .check, .propose, .batch, .inquiry, .probe: true
         case .lock, .unlock, .found, .cellsWanted, .hint, .handoff, .hintsWanted, .tree, .treeTold,
-            .epochWanted,
-            .forward, .execute, .wait, .bound, .log,
+            .epochWanted, .batchServed, .forward, .execute, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,
             .executed, .refused, .control:
             false

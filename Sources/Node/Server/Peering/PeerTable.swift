@@ -30,6 +30,7 @@ final class PeerTable {
 
     var acceptedCount: Int { accepted.count }
     var frameCount: UInt64 { dirty.frameCount }
+    var messageCount: UInt64 { dirty.messageCount }
 
     var plaintextCount: Int {
         accepted.values.count { $0.isPlaintext }
@@ -244,8 +245,9 @@ struct PeerQueue: Sendable {
 /// The connections that have something to write at the end of this pass.
 final class DirtyPeers {
     private var links: [PeerOutput] = []
-    /// Frames that all of the loop's connections have sent.
+    /// What all of the loop's connections have sent.
     fileprivate(set) var frameCount: UInt64 = 0
+    fileprivate(set) var messageCount: UInt64 = 0
 
     /// Taken out meanwhile, and put back: a property is looked up at each access.
     func add(_ output: PeerOutput) {
@@ -339,6 +341,7 @@ final class PeerOutput {
 
     func append(_ message: PeerMessage, by view: PlacementView? = nil, isAsynchronous: Bool = false)
     {
+        dirty.messageCount += 1
         if channel?.setAside(message, by: view, isAsynchronous: isAsynchronous) == true {
             return markDirty()
         }

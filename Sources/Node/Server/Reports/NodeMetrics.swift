@@ -252,6 +252,10 @@ struct NodeMetrics {
                 "coverings", \.coverings,
                 "Overwrites that needed a second round for values their coordinator had not seen."
             ),
+            (
+                "unbatched_keys", \.unbatchedKeys,
+                "Keys that left a batch, and were sent again alone."
+            ),
             ("lock_rounds", \.lockRounds, "Quorum reads that locked their key, in ordered mode."),
             (
                 "log_elections", \.logElections,

@@ -116,6 +116,10 @@ extension InjectedBug {
                 test: "ProposalTests")
         case .readsPassMajorityLocks:
             Row("a replica serves reads under a transaction's lock", test: "ProposalTests")
+        case .locksDifferingCopy:
+            Row("a replica locks a key of a batch although its copy differs", test: "KeyBatchTests")
+        case .acknowledgesMissingIntent:
+            Row("a replica acknowledges a commit without having its intent", test: "KeyBatchTests")
         case .bypassesSlowDecisions:
             Row(
                 "an intent is bypassed although its decision's majority is not gone",

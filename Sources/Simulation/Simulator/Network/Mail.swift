@@ -225,6 +225,8 @@ struct Mail {
             .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key, _),
             .probe(_, let key):
             return sharding.shard(of: Position(rawValue: key.position))
+        case .batch(_, let batch):
+            return sharding.shard(of: Position(rawValue: batch.items[0].key.position))
         case .bound(let message): return sharding.shard(of: Position(rawValue: message.position))
         case .wait(let message): return sharding.shard(of: Position(rawValue: message.key.position))
         case .log(let message): return sharding.shard(of: Position(rawValue: message.position))

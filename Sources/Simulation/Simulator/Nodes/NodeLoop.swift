@@ -73,6 +73,7 @@ struct NodeLoop {
             cluster.observer?(.released(place, effect))
             leave(effect)
         case .expireReplies: expireReplies()
+        case .sendBatches: if state.plane.readAwaitsPassEnd() { apply(.passEnding) }
         case .sendFrames:
             if sessions.desk.feed.hasWork { sessions.desk.feed.endPass() }
             cluster.mail.flushOutbox(index, shard)
@@ -91,7 +92,9 @@ struct NodeLoop {
             state.pass.wantSync()
             cluster.syncIfWanted(process, index)
         }
-        if state.hasMoreToDo || sessions.needsPass { cluster.planPass(index, shard) }
+        if state.hasMoreToDo || sessions.needsPass || state.plane.readAwaitsPassEnd() {
+            cluster.planPass(index, shard)
+        }
         cluster.governance.checkAdoption(index)
         cluster.governance.checkInspections(index)
     }

@@ -117,6 +117,18 @@ struct Trace {
             return "cells of \(Text.show(key.bytes))?"
         case .intent(let id, let key, _, _, _):
             return "\(id == 0 ? "withdraw" : "intent") \(Text.show(key.bytes))"
+        case .batch(_, let batch):
+            let verb =
+                switch batch.action {
+                case .check: "check"
+                case .lock: "lock"
+                case .prepare: "intent"
+                case .commit: "commit"
+                }
+            return "\(verb) all of "
+                + batch.items.map { Text.show($0.key.bytes) }.joined(separator: " ")
+        case .batchServed(_, let declined):
+            return "served" + declined.map { ", declined \($0)" }.joined()
         case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
         case .log(let message): return message.text
         case .bound: return "size bound"

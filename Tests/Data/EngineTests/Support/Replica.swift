@@ -126,6 +126,7 @@ struct Replica {
 
     /// Ends a pass whose stores are written at once.
     mutating func commit() {
+        if plane.readAwaitsPassEnd() { apply(.passEnding) }
         while let batch = plane.closeBatch(adding: { _ in }) {
             pass.noteClosed(batch)
             pass.noteWritten(batch)

@@ -44,6 +44,26 @@ struct StagedCluster {
         cluster.wait(ms: 1)
     }
 
+    /// Delivers what is held, but not the responses to it.
+    func step() {
+        let envelopes = ways(nodes, nodes).flatMap { cluster.network.takeHeld($0) }
+        for envelope in envelopes { cluster.mail.planArrival(envelope) }
+        cluster.wait(ms: 1)
+    }
+
+    /// Runs a command, and returns what the nodes send each other until it is answered.
+    func messages(of text: String, at node: Int) throws -> [PeerMessage] {
+        hold(from: nodes, to: nodes)
+        defer { releaseAll() }
+        let client = try send(text, at: node)
+        var messages: [PeerMessage] = []
+        for _ in 0..<20 where client.openCount > 0 {
+            messages += cluster.network.held.flatMap(\.messages)
+            step()
+        }
+        return messages.filter { if case .control = $0 { false } else { true } }
+    }
+
     func release(from senders: [Int], to receivers: [Int]) {
         for way in ways(senders, receivers) { cluster.network.rules[way] = nil }
         pass(from: senders, to: receivers)

@@ -17,7 +17,7 @@ extension Coordination {
     @inline(__always)
     var commandCount: Int {
         queues.count + writes.commandCount + storeWaiters.commandCount + logs.replyCount
-            + remoteWrites.commandCount
+            + remoteWrites.commandCount + batchRounds.commandCount + batchRounds.returned.count
     }
 
     /// A full shard takes only reads that it can answer at once.

@@ -24,7 +24,7 @@ extension Coordination {
         /// A `SET` has found its key locked, or any command has found a transaction on it.
         case lock(CacheHandle, ReplicaSet)
         /// It is proposed without a locking round of its own.
-        case propose(CacheHandle, ReplicaSet)
+        case propose(Evaluation, CacheHandle, ReplicaSet)
         case forward
     }
 
@@ -59,11 +59,20 @@ extension Coordination {
         if isFull(for: request), !Self.mayAnswerAtOnce(request, &context) {
             return rejectAsFull(request, &context)
         }
-        defer { closeFallbackCopy(&store) }
         lastSequence += 1
         request.classify(&context)
-        let command = PendingCommand(
-            request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence)
+        start(
+            PendingCommand(
+                request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence),
+            &store, &context)
+    }
+
+    /// The same for a command that has been admitted, and is in no queue.
+    mutating func start(
+        _ command: consuming PendingCommand, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        defer { closeFallbackCopy(&store) }
         // A transaction must not wait for another while it holds other keys.
         if command.request.isTransactionStep,
             lockService.rejectIfBusy(command.request, &logs, &replies, &context)
@@ -75,8 +84,9 @@ extension Coordination {
         }
         let step = attempt(command, isCleared: false, Turn(), &store, &context)
         if case .done = step { return }
-        if case .propose(let handle, let replicas) = step {
-            return proposeAtOnce(command, from: nil, handle, replicas, &store, &context)
+        if case .propose(let evaluation, let handle, let replicas) = step {
+            return proposeAtOnce(
+                (command, evaluation), from: nil, handle, replicas, &store, &context)
         }
         guard hasRoom(for: command.request) else { return rejectAsFull(command.request, &context) }
         let (origin, lane) = (command.request.origin, queues.openLane(for: command.request))
@@ -184,9 +194,9 @@ extension Coordination {
         case .done:
             _ = dequeue(queues.head(of: lane))
             return false
-        case .propose(let handle, let replicas):
-            proposeAtOnce(
-                dequeue(queues.head(of: lane)), from: lane, handle, replicas, &store, &context)
+        case .propose(let evaluation, let handle, let replicas):
+            let command = dequeue(queues.head(of: lane))
+            proposeAtOnce((command, evaluation), from: lane, handle, replicas, &store, &context)
             return false
         case .wait(let line):
             park(lane, in: line, &context)

@@ -24,6 +24,7 @@ extension Coordination {
     mutating func interrupt(
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        dissolveBatches(&store, &context)
         if change.isFlush { backlog.discardWrites() }
         replies.transactions.abandon(change)
         forwarding.forgetRefusals()

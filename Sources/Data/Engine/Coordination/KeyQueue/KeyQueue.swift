@@ -130,7 +130,7 @@ struct LockState: Sendable {
     var asksArbiterFirst = false
     /// Whether replicas have refused its proposal although it had locks.
     var wasOutvoted = false
-    /// Whether it has shared a proposal that was too large.
+    /// Whether it has shared a proposal that was too large, or has left a `BatchRound`.
     var isAlone = false
     /// The places that have failed its majority rounds.
     var avoided = PlaceSet()

@@ -65,7 +65,7 @@ extension Coordination {
             guard let (place, cost) = best else { return nil }
             // One acceptance from another region completes a blind write's majority.
             if isWanAvoidable, cost.1 == 1, places.count > 1,
-                !proposals.isContended(request.key, context.now),
+                !collisions.contended.contains(request.key, context.now),
                 replicas.isMajority(places.union(PlaceSet(place)))
             {
                 break

@@ -10,6 +10,8 @@ internal import MartletReplication
 /// stalled: rounds choose another majority, and its locks here end. None of that decides safety.
 extension Coordination {
     private static let reviewNs: UInt64 = 20_000_000
+    /// Keeps the scans of a large transaction's locks to about a hundredth of the time.
+    private static let pauseNsPerLock: UInt64 = 20_000
     /// How long a round waits behind one transaction before it releases its other locks.
     private static let claimWaitNs: UInt64 = 250_000_000
 
@@ -90,10 +92,13 @@ extension Coordination {
     private mutating func reviewLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
         // A round that arrives later then need not wait for the probe.
-        for (node, key) in lockService.keyLocks.holders(
-            sinceNs: nowNs - min(nowNs, StalledPeers.silenceNs))
-        {
-            stalledPeers.probe(node, about: key, &context)
+        if nowNs >= nextHoldersReviewNs {
+            nextHoldersReviewNs = nowNs + UInt64(lockService.keyLocks.count) * Self.pauseNsPerLock
+            for (node, key) in lockService.keyLocks.holders(
+                sinceNs: nowNs - min(nowNs, StalledPeers.silenceNs))
+            {
+                stalledPeers.probe(node, about: key, &context)
+            }
         }
         for (key, locks) in lockService.keyLocks.lines {
             let holder = locks.first { $0.isGranted && $0.isExclusive }

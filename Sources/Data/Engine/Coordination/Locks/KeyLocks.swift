@@ -84,6 +84,7 @@ struct KeyLocks: Sendable {
     private var locks = KeyTable<InlineFirst<Lock>>()
     private(set) var count = 0
     private(set) var claimCount = 0
+    private var waitingCount = 0
     /// No lock expires earlier.
     private var firstExpiryNs = UInt64.max
 
@@ -105,15 +106,11 @@ struct KeyLocks: Sendable {
 
     /// Whether the transaction has the key's lock, and nobody has begun to take it away.
     func isHeld(by id: TransactionID, on key: ObjectKey) -> Bool {
-        locks.index(of: key).map {
-            locks.values[$0].contains { $0.claim?.id == id && $0.isGranted && !$0.isRecovering }
-        } ?? false
+        contains(on: key) { $0.claim?.id == id && $0.isGranted && !$0.isRecovering }
     }
 
     func isExclusive(_ owner: Owner, on key: ObjectKey) -> Bool {
-        locks.index(of: key).map {
-            locks.values[$0].contains { $0.owner == owner && $0.isExclusive }
-        } ?? false
+        contains(on: key) { $0.owner == owner && $0.isExclusive }
     }
 
     /// Whether `owner` has the key's lock, and its recovery has not begun.
@@ -129,7 +126,9 @@ struct KeyLocks: Sendable {
 
     /// The keys at which a majority round waits, each with its locks.
     var lines: [(key: ObjectKey, locks: InlineFirst<Lock>)] {
-        locks.keys.indices.lazy
+        guard waitingCount > 0 else { return [] }
+        return locks.keys.indices.lazy
+            .filter { locks.values[$0].count > 1 || !locks.values[$0][0].isGranted }
             .filter { locks.values[$0].contains { $0.isOfMajority && !$0.isGranted } }
             .map { (locks.keys[$0], locks.values[$0]) }
     }
@@ -137,7 +136,8 @@ struct KeyLocks: Sendable {
     /// The peers whose majority rounds have had a lock since then, each with one such key.
     func holders(sinceNs: UInt64) -> [(node: NodeNumber, key: ObjectKey)] {
         var found: [(node: NodeNumber, key: ObjectKey)] = []
-        for index in locks.keys.indices {
+        for index in locks.keys.indices
+        where locks.values[index].count > 1 || locks.values[index][0].sinceNs <= sinceNs {
             for lock in locks.values[index]
             where lock.isOfMajority && lock.isGranted && lock.sinceNs <= sinceNs {
                 guard let node = lock.check?.node, !found.contains(where: { $0.node == node })
@@ -159,8 +159,18 @@ struct KeyLocks: Sendable {
         }
     }
 
+    /// The owner of the lock that the transaction has through this connection.
+    func owner(for id: TransactionID, through link: LinkID, on key: ObjectKey) -> Owner? {
+        var owner: Owner?
+        _ = contains(on: key) { lock in
+            if lock.claim?.id == id, lock.isGranted, lock.owner.link == link { owner = lock.owner }
+            return owner != nil
+        }
+        return owner
+    }
+
     func contains(_ owner: Owner, on key: ObjectKey) -> Bool {
-        locks.index(of: key).map { locks.values[$0].contains { $0.owner == owner } } ?? false
+        contains(on: key) { $0.owner == owner }
     }
 
     @inline(__always)
@@ -196,17 +206,21 @@ struct KeyLocks: Sendable {
         firstExpiryNs = min(isEmpty ? .max : firstExpiryNs, lock.expiresNs)
         locks.values[locks.index(of: key) ?? locks.insert(InlineFirst(), for: key)].append(lock)
         count += 1
+        if !lock.isGranted { waitingCount += 1 }
         if lock.claim != nil { claimCount += 1 }
     }
 
     /// - Returns: nil if the lock has expired.
     mutating func remove(_ owner: Owner, from key: ObjectKey) -> Lock? {
         guard let index = locks.index(of: key),
-            let place = locks.values[index].firstIndex(where: { $0.owner == owner })
+            let place = locks.values[index].indices.first(where: {
+                locks.values[index][$0].owner == owner
+            })
         else { return nil }
         let lock = locks.values[index].remove(at: place)
         if locks.values[index].isEmpty { locks.remove(at: index) }
         count -= 1
+        if !lock.isGranted { waitingCount -= 1 }
         if lock.claim != nil { claimCount -= 1 }
         invariant(0 <= claimCount && claimCount <= count, "a lock was released twice")
         return lock
@@ -274,6 +288,8 @@ struct KeyLocks: Sendable {
         guard let index = locks.index(of: key) else { return InlineFirst() }
         let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
         let granted = locks.values[index].grant(nowNs: now.monotonicNs, leaseEndNs: endNs)
+        waitingCount -= granted.count
+        invariant(waitingCount >= 0, "a lock was granted twice")
         if granted.first?.isOfMajority == true { firstExpiryNs = min(firstExpiryNs, endNs) }
         return granted
     }

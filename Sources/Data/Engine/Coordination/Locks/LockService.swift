@@ -20,6 +20,8 @@ struct LockService: Sendable {
 
     init(commandsMax: Int) { self.commandsMax = commandsMax }
 
+    var isFull: Bool { keyLocks.count >= Self.locksPerCommandMax * commandsMax }
+
     /// Queues a peer's request for a lock. Returns false if it was refused or is a duplicate.
     mutating func request(
         _ request: PeerRequest, mode: LockMode, _ check: KeyLocks.Check, _ branches: Branches,
@@ -34,7 +36,7 @@ struct LockService: Sendable {
             context.refuse(id, .epoch, link)
             return false
         }
-        guard keyLocks.count < Self.locksPerCommandMax * commandsMax else {
+        guard !isFull else {
             context.refuse(id, .overloaded, link)
             return false
         }
@@ -87,6 +89,21 @@ struct LockService: Sendable {
         let isNew = keyLocks.add(lock, on: key)
         invariant(isNew, "a round has locked its key twice")
         return true
+    }
+
+    /// Gives a transaction the lock of a key that is free.
+    ///
+    /// - Parameter check: nil for a round of this shard.
+    mutating func grantAtOnce(
+        _ claim: TransactionClaim, on key: ObjectKey, to owner: KeyLocks.Owner,
+        _ check: KeyLocks.Check?, _ context: borrowing ShardContext
+    ) {
+        let mode = LockMode(majoritySinceNs: context.now.monotonicNs, claim: claim)
+        let endNs = KeyLocks.leaseEndNs(
+            of: mode, timeoutMs: context.settings.requestTimeoutMs, context.now)
+        var lock = KeyLocks.Lock(owner: owner, mode: mode, expiresNs: endNs, check: check)
+        lock.sinceNs = context.now.monotonicNs
+        keyLocks.addGranted(lock, on: key)
     }
 
     /// Releases a lock, or withdraws a request for one. Returns whether others may be due.
@@ -192,6 +209,11 @@ struct LockService: Sendable {
 
     // MARK: Intents
 
+    func mayStoreIntent(of id: TransactionID, on key: ObjectKey, through link: LinkID) -> Bool {
+        if injected(.storesIntentsWithoutLocks) { return true }
+        return keyLocks.isHeld(by: id, through: link, on: key)
+    }
+
     @inline(never)
     mutating func serveIntent(
         _ message: PeerMessage, link: LinkID, _ header: PeerFrameHeader,
@@ -206,9 +228,9 @@ struct LockService: Sendable {
         guard context.accepts(header, about: key) else {
             return context.refuse(number, .epoch, link)
         }
-        var isHeld = keyLocks.isHeld(by: id, through: link, on: key)
-        if injected(.storesIntentsWithoutLocks) { isHeld = true }
-        guard isHeld else { return context.refuse(number, .locked, link) }
+        guard mayStoreIntent(of: id, on: key, through: link) else {
+            return context.refuse(number, .locked, link)
+        }
         if record.isEmpty, context.routing.featureLevel >= .proposals {
             return context.effects.append(
                 .answer(link, .wrote(id: number, isDurable: false), after: .none))

@@ -86,6 +86,7 @@ extension Coordination {
         }
         let write = StoredWrite(
             record: record, reply: reply, needs: needs, size: size, unreached: unreached)
+        if let index, batch(commit: command, ofBranchAt: index, write, &store, &context) { return }
         send(write, for: command, handle, replicas, &store, &context)
         if index != nil { endBranch(of: request.key, mayCommit: false, &store, &context) }
     }

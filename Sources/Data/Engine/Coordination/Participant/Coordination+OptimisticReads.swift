@@ -3,6 +3,7 @@ internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
+internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
@@ -11,7 +12,7 @@ extension Coordination {
     /// The shortest lease of a transaction.
     private static let unknownLocksNs: UInt64 = 3_000_000_000
 
-    /// Whether the key is unlocked, and is as it was when the read's command began.
+    /// Whether no writer has the key, and it is as it was when the read's command began.
     @inline(never)
     mutating func isStable(
         _ request: Request, _ handle: CacheHandle, _ store: inout ReplicaStore,
@@ -19,7 +20,8 @@ extension Coordination {
     ) -> Bool {
         guard let sinceNs = request.stableSinceNs else { fatalError("the read is not optimistic") }
         let (key, now) = (request.key, context.now)
-        if lockService.keyLocks.claimCount > 0, lockService.keyLocks.claimsEndNs(on: key) != nil {
+        // Otherwise one read that takes locks would make the others on its keys take them too.
+        if lockService.keyLocks.contains(on: key, where: { $0.claim?.mayWrite == true }) {
             return false
         }
         if injected(.readsYoungValues) { return true }

@@ -39,7 +39,10 @@ extension Coordination {
                 guard
                     let grant = participant.lockAlone(
                         for: command, replicas, &lockService, &queues, &context)
-                else { return .read(handle, replicas) }
+                else {
+                    let isBatched = batch(begin: command, handle, replicas, &store, &context)
+                    return isBatched ? .done : .read(handle, replicas)
+                }
                 participant.beginBranch(for: command, handle, grant, &replies, &store, &context)
             }
         case .commit(let record):
@@ -131,7 +134,12 @@ extension Coordination {
             return respond(to: request.origin, reply, &context)
         }
         guard !lockService.intents.isFull else { return rejectAsFull(request, &context) }
-        participant.storeIntent(of: index, reply, for: request, &lockService, &replies, &context)
+        guard let stored = participant.storeIntent(of: index, reply, &lockService, &context) else {
+            return respond(to: request.origin, TransactionStep.lost, &context)
+        }
+        guard !batch(prepare: request, ofBranchAt: index, then: stored, &context) else { return }
+        participant.sendIntent(
+            of: participant.branches[at: index], then: stored, to: request, &replies, &context)
     }
 
     /// See `TransactionStep.Kind.commitTogether`.

@@ -35,21 +35,21 @@ struct IntentRound: InFlight {
 /// With an arbiter, a round waits for every replica that has the lock, not only for a quorum. An
 /// arbiter without the intent could grant the next lock before the others have applied the write.
 extension Participant {
-    /// For a branch without writes, the replicas only confirm that they have its lock.
+    /// Stores the intent here. Returns the step's reply for when the replicas have it too, or nil
+    /// if the branch has lost its lock.
     ///
     /// - Parameter reply: what `Branch.prepare` has returned.
     mutating func storeIntent(
-        of index: Int, _ reply: Reply, for request: Request, _ lockService: inout LockService,
-        _ replies: inout Replies, _ context: inout ShardContext
-    ) {
-        let (id, record) = (branches[at: index].id, branches[at: index].record ?? [])
-        guard lockService.keyLocks.isHeld(by: id, through: nil, on: request.key) else {
-            return replies.respond(to: request.origin, TransactionStep.lost, &context)
+        of index: Int, _ reply: Reply, _ lockService: inout LockService,
+        _ context: inout ShardContext
+    ) -> Reply? {
+        let (id, key) = (branches[at: index].id, branches[at: index].key)
+        guard lockService.keyLocks.isHeld(by: id, through: nil, on: key) else { return nil }
+        if let record = branches[at: index].record {
+            lockService.intents.add(record, of: id, on: key, &context)
         }
-        if !record.isEmpty { lockService.intents.add(record, of: id, on: request.key, &context) }
-        let replicated = StepResult.Prepare(
-            StepResult.Prepare(success: reply).writes, isReplicated: true)
-        sendIntent(of: branches[at: index], then: replicated.reply, to: request, &replies, &context)
+        return StepResult.Prepare(StepResult.Prepare(success: reply).writes, isReplicated: true)
+            .reply
     }
 
     /// Checks that a majority still has the locks of a key that the transaction has only read.
@@ -64,7 +64,8 @@ extension Participant {
             of: branch, then: StepResult.Release.released.reply, to: request, &replies, &context)
     }
 
-    private mutating func sendIntent(
+    /// For a branch without writes, the replicas only confirm that they have its lock.
+    mutating func sendIntent(
         of branch: Branch, then reply: Reply, to request: Request, _ replies: inout Replies,
         _ context: inout ShardContext
     ) {

@@ -7,11 +7,6 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
-struct SoleGrant: LockGrant {
-    let heldLocks: HeldLocks
-    let isComplete = true
-}
-
 /// Transactions on keys of which this shard is the only replica. A lock needs no round, and one
 /// RocksDB batch is an atomic commit.
 extension Participant {
@@ -19,7 +14,7 @@ extension Participant {
     mutating func lockAlone(
         for command: PendingCommand, _ replicas: ReplicaSet, _ lockService: inout LockService,
         _ queues: inout KeyQueues, _ context: inout ShardContext
-    ) -> SoleGrant? {
+    ) -> FullGrant? {
         let key = command.request.key
         guard replicas.isSole, !lockService.keyLocks.contains(key),
             command.request.mayBeForwarded, !branches.contains(key)
@@ -34,7 +29,7 @@ extension Participant {
                 expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: 0, context.now)), on: key)
         if queues.queue(of: key) != nil { lockService.notices.post(.claimArrived(key), &context) }
         let locks = HeldLocks(round: round, replicas: replicas, places: PlaceSet(first: 1))
-        return SoleGrant(heldLocks: locks)
+        return FullGrant(heldLocks: locks)
     }
 
     /// The key's entry, if its branch can be stored there at once and nowhere else.

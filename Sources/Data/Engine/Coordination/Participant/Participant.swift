@@ -17,6 +17,12 @@ protocol LockGrant {
 
 extension ReadRound.Result: LockGrant {}
 
+/// The locks of all primaries, whose copies are the same.
+struct FullGrant: LockGrant {
+    let heldLocks: HeldLocks
+    let isComplete = true
+}
+
 /// The steps of a `Transaction` at the coordinator of one of its keys.
 ///
 /// `begin` is a locking round of its own, whose locks the branch keeps. `run`, `prepare` and
@@ -26,16 +32,20 @@ struct Participant: Sendable {
     var intentRounds = FlightTable<IntentRound>(.intent)
     var validations = FlightTable<Validation>(.validation)
 
-    /// A `begin` has its locks.
+    /// A `begin` has its locks. Returns whether a branch has taken them over.
+    @discardableResult
     mutating func beginBranch(
         for command: PendingCommand, _ handle: CacheHandle, _ grant: some LockGrant,
         _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
+    ) -> Bool {
         let (request, locks, isComplete) = (command.request, grant.heldLocks, grant.isComplete)
         guard let claim = request.claim else { fatalError("the command claims nothing") }
         guard !branches.contains(request.key),
             branches.isDriverPresent(claim.id.driver, since: command.arrivedNs, context)
-        else { return replies.respond(to: request.origin, TransactionStep.lost, &context) }
+        else {
+            replies.respond(to: request.origin, TransactionStep.lost, &context)
+            return false
+        }
         context.counters.branches += 1
         branches.add(
             Branch(
@@ -48,6 +58,7 @@ struct Participant: Sendable {
         replies.respond(
             to: request.origin, StepResult.Begin.locked.reply,
             after: context.batches.left(of: hold), &context)
+        return true
     }
 
     /// Takes a `run` step of the branch at `index`.

@@ -255,7 +255,7 @@ extension PeerMessage {
             .propose(_, let key, _):
             key
         case .hint, .handoff, .hintsWanted, .tree, .epochWanted, .inquiry, .probe, .found,
-            .cellsWanted, .wait, .bound, .log,
+            .cellsWanted, .wait, .bound, .log, .batch, .batchServed,
             .forward, .execute, .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold,
             .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             nil

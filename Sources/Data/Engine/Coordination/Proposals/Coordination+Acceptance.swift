@@ -24,6 +24,7 @@ extension Coordination {
     ) {
         let (write, key) = (proposal.write, store.withEntry(handle) { $0.key })
         let owner = KeyLocks.Owner(round: write.lock, link: proposal.link)
+        collisions.shared.note(key, context.now)
         let hasLock = write.lock != 0 && lockService.keyLocks.isHeld(by: owner, on: key)
         if let refusal = refusal(of: proposal, hasLock: hasLock, handle, &store, &context) {
             return refuse(proposal, refusal, on: key, &context)
@@ -108,7 +109,7 @@ extension Coordination {
         _ proposal: StoreWaiters.PeerProposal, _ refusal: PeerMessage.Refusal, on key: ObjectKey,
         _ context: inout ShardContext
     ) {
-        if proposal.write.lock == 0 { proposals.noteContention(on: key, context.now) }
+        if proposal.write.lock == 0 { collisions.contended.note(key, context.now) }
         context.effects.append(
             .answer(proposal.link, .refused(id: proposal.id, refusal), after: .none))
     }

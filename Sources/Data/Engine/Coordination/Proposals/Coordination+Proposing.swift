@@ -24,7 +24,7 @@ extension Coordination {
         var payloadSize = 0
     }
 
-    /// Whether a blind write is proposed without a locking round: any acceptance chooses it, and no
+    /// Whether a write may be proposed without a locking round: any acceptance chooses it, and no
     /// other coordinator is likely to be writing the key.
     @inline(__always)
     mutating func mayProposeAtOnce(
@@ -32,7 +32,7 @@ extension Coordination {
     ) -> Bool {
         var isEnough = replicas.isAnyPairMajority
         if injected(.proposesWithoutLocks) { isEnough = true }
-        guard isEnough, levelSwitch == nil, !proposals.isContended(key, context.now),
+        guard isEnough, levelSwitch == nil, !collisions.contended.contains(key, context.now),
             !lockService.keyLocks.contains(key), !lockService.intents.contains(key),
             !participant.branches.contains(key)
         else { return false }
@@ -40,21 +40,66 @@ extension Coordination {
             != true
     }
 
-    /// Proposes a blind write, or a write under a slot transaction's locks, with the reads and
+    /// Evaluates a state-dependent command on this node's copy alone. A replica that accepts the
+    /// write confirms that the copy was current. Nil if the command needs a locking round.
+    @inline(never)
+    mutating func evaluateWithoutLocks(
+        _ command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Evaluation? {
+        let (key, operation) = (command.request.key, command.request.operation)
+        let bounded = command.request.consistency.bounded(by: replicas.primaries)
+        guard command.lock.need == .none, max(bounded.r, bounded.pr) <= 2,
+            replicas.isAnyPairMajority, locksMajority(command.request, replicas, context),
+            !collisions.shared.contains(key, context.now), areAllResponding(replicas, &context),
+            !context.isGlobal(key), mayProposeAtOnce(key, replicas, &context),
+            isSettled(key, handle, &store, &context),
+            // One locking round serves all the commands that wait.
+            queues.queue(of: key).map({ queues[$0].laneCount == 1 }) != false,
+            queues.lane(for: command.request).map({ queues[$0].commands.count == 1 })
+                ?? (queues.queue(of: key) == nil),
+            // Otherwise it may be evaluated twice, which must not take long.
+            context.precomputed.isEmpty,
+            operation.payloadSize > 0 || store.withEntry(handle, { $0.spill == nil })
+        else { return nil }
+        // A command that seems to change nothing takes the locks, and finds out.
+        let evaluation = Evaluator.evaluate(
+            command.request, handle: handle, in: EvaluationScope(hasSeenAll: true), &store, &context
+        )
+        // A pop whose outcome is unknown has lost its element.
+        guard case .write(_, .plain(let mutation)) = evaluation,
+            !WriteNeeds(.plain(mutation), of: operation).consumes
+        else { return nil }
+        return evaluation
+    }
+
+    private mutating func areAllResponding(_ replicas: ReplicaSet, _ context: inout ShardContext)
+        -> Bool
+    {
+        for place in 0..<replicas.holders where place != replicas.own {
+            let node = replicas.nodes[place]
+            guard context.routing.fitness(of: node) == .serving,
+                !collisions.isSilent(node, context.now)
+            else { return false }
+        }
+        return true
+    }
+
+    /// Proposes a write without locks, or under those of a slot transaction, with the reads and
     /// blind writes that wait for the same key.
     ///
     /// - Parameter lane: the running lane that the command has left, if it had one.
     mutating func proposeAtOnce(
-        _ command: consuming PendingCommand, from lane: LaneID?, _ handle: CacheHandle,
+        _ evaluated: (PendingCommand, Evaluation), from lane: LaneID?, _ handle: CacheHandle,
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        let (command, evaluation) = evaluated
         let locks =
             replies.transactions.locksToPropose(command.request)
             ?? HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
         if locks.isKept, !hasOwnLock(ofRound: locks.round, on: command.request.key) {
             return respond(to: command.request.origin, CoordinationError.watchLost, &context)
         }
-        let evaluation = Evaluator.evaluate(command.request, handle: handle, &store, &context)
         guard var draft = draft(evaluation, for: command, handle, locks, &store, &context) else {
             return
         }
@@ -328,6 +373,7 @@ extension Coordination {
         )
         targets.each { place in
             let node = votes.replicas.nodes[place]
+            collisions.noteProposal(to: node, context.now)
             guard !receipts.isEmpty else {
                 return context.send(message, to: node, about: votes.replicas, after: hold)
             }
@@ -413,7 +459,8 @@ extension Proposal {
     ) {
         let nowMs = context.now.wallMs
         let existed = context.feed.isOn && staged.entry.object.isLive(nowMs: nowMs)
-        store.stage(mutation, in: &staged, nowMs: nowMs, mayRetire: lockRound != 0, &context)
+        let mayRetire = lockRound != 0 || request.kind == .stateDependent
+        store.stage(mutation, in: &staged, nowMs: nowMs, mayRetire: mayRetire, &context)
         writeCount += 1
         guard context.feed.isOn else { return }
         let events =

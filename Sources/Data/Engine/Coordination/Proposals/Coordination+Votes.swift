@@ -154,7 +154,7 @@ extension Coordination {
         context.counters.proposalsRefused += 1
         if context.settings.reportsProposals { proposals.reports.append(.withdrawn(proposal.key)) }
         let refusal = proposal.votes.refusal
-        if refusal?.isContention == true { proposals.noteContention(on: proposal.key, context.now) }
+        if refusal?.isContention == true { collisions.contended.note(proposal.key, context.now) }
         var repeated: [PendingCommand] = []
         for command in [proposal.first] + round.recipients.attached.map(\.command) {
             let request = command.request
@@ -300,7 +300,14 @@ extension Coordination {
         defer { store.unpin(proposal.handle) }
         end(proposal, mayBeMerged: !isStored, &store, &context)
         // Whoever finds its receipt must be able to tell that a later write may lack it.
-        if !isStored, !proposal.receipts.isEmpty { store.storeNewActor(proposal.handle, &context) }
+        guard !isStored, !proposal.receipts.isEmpty else { return }
+        let (record, replicas) = (
+            store.storeNewActor(proposal.handle, &context), proposal.votes.replicas
+        )
+        for place in 0..<replicas.holders where place != replicas.own && !record.isEmpty {
+            notices.post(
+                .hint(of: proposal.key, record: record, for: replicas.nodes[place]), &context)
+        }
     }
 
     /// Releases what a proposal holds, and wakes the commands that have waited for it.

@@ -39,17 +39,12 @@ struct Proposal: InFlight {
 
 /// The proposals that are being drafted or are in flight, at most one for each key.
 struct Proposals: Sendable {
-    /// How long the blind writes of a key lock a majority after two have collided.
-    private static let contendedNs: UInt64 = 1_000_000_000
-
     var table = KeyTable<Proposal>()
     /// Numbers the messages.
     var lastSequence: UInt64 = 0
     var received = ReceivedSequences()
     /// See `ShardSettings.reportsProposals`.
     var reports: [ProposalReport] = []
-    /// Direct-mapped by position. A lost entry only costs a refusal.
-    private var contended = InlineArray<64, (position: UInt64, untilNs: UInt64)>(repeating: (0, 0))
 
     @inline(__always) var isEmpty: Bool { table.isEmpty }
 
@@ -58,16 +53,5 @@ struct Proposals: Sendable {
     func blocks(_ key: ObjectKey) -> Bool {
         if injected(.acceptsBesideOwnProposal) { return false }
         return table.contains(key)
-    }
-
-    mutating func noteContention(on key: ObjectKey, _ now: Now) {
-        let position = key.position.rawValue
-        contended[Int(position & 63)] = (position, now.monotonicNs + Self.contendedNs)
-    }
-
-    @inline(__always)
-    func isContended(_ key: ObjectKey, _ now: Now) -> Bool {
-        let entry = contended[Int(key.position.rawValue & 63)]
-        return now.monotonicNs < entry.untilNs && entry.position == key.position.rawValue
     }
 }

@@ -225,12 +225,23 @@ extension Coordination {
         case .plain, .streamedRead, .optimisticRead, .stateDependent, .watch: break
         }
         if replies.transactions.locksToPropose(command.request) != nil {
-            return .propose(handle, replicas)
+            return proposal(of: command, handle, replicas, &store, &context)
         }
-        if lockService.meetsTransaction(command), replicas.isHeldHere {
+        if let sinceNs = command.request.stableSinceNs {
+            if command.needsRead(replicas),
+                batch(read: command, sinceNs: sinceNs, handle, replicas, &store, &context)
+            {
+                return .done
+            }
+        } else if lockService.meetsTransaction(command), replicas.isHeldHere {
             return .lock(handle, replicas)
         }
         if command.needsRead(replicas) {
+            if command.request.kind == .stateDependent,
+                let evaluation = evaluateWithoutLocks(command, handle, replicas, &store, &context)
+            {
+                return .propose(evaluation, handle, replicas)
+            }
             if awaitsStalledReplica(command, replicas, &context) { return .wait(.retry) }
             let isAttached =
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
@@ -241,13 +252,23 @@ extension Coordination {
         {
             // A write with a causal context or a lower quorum is outside the guarantee.
             if command.request.isOrderedAssignment(among: replicas, context) {
-                let isAtOnce = mayProposeAtOnce(command.request.key, replicas, &context)
-                return isAtOnce ? .propose(handle, replicas) : .lock(handle, replicas)
+                return mayProposeAtOnce(command.request.key, replicas, &context)
+                    ? proposal(of: command, handle, replicas, &store, &context)
+                    : .lock(handle, replicas)
             }
         } else if meetsLock(command, replicas, &context) {
             return .lock(handle, replicas)
         }
         evaluate(command, on: handle, replicas, &store, &context)
         return .done
+    }
+
+    @inline(__always)
+    private func proposal(
+        of command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step {
+        .propose(
+            Evaluator.evaluate(command.request, handle: handle, &store, &context), handle, replicas)
     }
 }

@@ -116,9 +116,14 @@ extension Verification {
     func blockedRequest(_ message: PeerMessage, from node: NodeNumber, _ routing: Routing)
         -> UInt64?
     {
+        func isBlocked(_ position: UInt64) -> Bool {
+            awaits(node, routing.partitioning.partition(of: Position(rawValue: position)), routing)
+        }
+        if case .batch(let id, let batch) = message {
+            return batch.items.contains { isBlocked($0.key.position) } ? id : nil
+        }
         guard let (id, position) = message.exchangedData else { return nil }
-        let partition = routing.partitioning.partition(of: Position(rawValue: position))
-        return awaits(node, partition, routing) ? id : nil
+        return isBlocked(position) ? id : nil
     }
 
     private func awaits(_ node: NodeNumber, _ partition: PartitionID, _ routing: Routing) -> Bool {
@@ -231,9 +236,7 @@ extension PeerMessage {
             (id, position)
         // A forwarded command is refused later, once it is known whether it is a duplicate.
         case .forward, .unlock, .intent, .probe, .found, .tree, .hint, .hintsWanted, .epochWanted,
-            .control,
-            .execute,
-            .executed, .wait, .bound, .log,
+            .control, .batch, .batchServed, .execute, .executed, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .refused:
             nil

@@ -76,7 +76,7 @@ extension PeerMessage {
         switch self {
         case .handoff, .tree, .treeTold: .background
         case .write, .propose, .inquiry, .probe, .found, .intent, .check, .lock, .unlock,
-            .cellsWanted, .hint, .hintsWanted,
+            .cellsWanted, .hint, .hintsWanted, .batch, .batchServed,
             .epochWanted, .forward, .execute, .wait, .bound, .log, .wrote, .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused,
             .control:

@@ -1,0 +1,64 @@
+internal import MartletEssentials
+internal import MartletPlacement
+internal import MartletRecords
+
+/// What tells a coordinator whether a proposal without locks is likely to collide with another, and
+/// whether that would matter.
+///
+/// Two that collide refuse each other, and the third replica decides. If that has just failed,
+/// their outcome is unknown.
+struct Collisions: Sendable {
+    /// The keys that were noted in the last second, direct-mapped by position. A lost entry only
+    /// risks a collision.
+    struct RecentKeys: Sendable {
+        private static let keptNs: UInt64 = 1_000_000_000
+
+        private var entries: [(position: UInt64, untilNs: UInt64)]
+
+        /// - Parameter count: a power of two.
+        init(count: Int) { entries = Array(repeating: (0, 0), count: count) }
+
+        mutating func note(_ key: ObjectKey, _ now: Now) {
+            entries[index(of: key)] = (key.position.rawValue, now.monotonicNs + Self.keptNs)
+        }
+
+        @inline(__always)
+        func contains(_ key: ObjectKey, _ now: Now) -> Bool {
+            let entry = entries[index(of: key)]
+            return now.monotonicNs < entry.untilNs && entry.position == key.position.rawValue
+        }
+
+        @inline(__always)
+        private func index(of key: ObjectKey) -> Int {
+            Int(truncatingIfNeeded: key.position.rawValue) & (entries.count - 1)
+        }
+    }
+
+    /// A peer that owes a response for so long may have failed, long before it counts as stalled.
+    private static let silenceNs: UInt64 = 10_000_000
+
+    /// The keys on which proposals have collided.
+    var contended = RecentKeys(count: 64)
+    /// The keys that another coordinator has written.
+    var shared = RecentKeys(count: 512)
+    /// By node number: when it was first sent a proposal after its last response; otherwise 0.
+    private var askedNs: [UInt64] = []
+
+    mutating func noteProposal(to node: NodeNumber, _ now: Now) {
+        let index = Int(node.rawValue)
+        while askedNs.count <= index { askedNs.append(0) }
+        if askedNs[index] == 0 { askedNs[index] = now.monotonicNs }
+    }
+
+    @inline(__always)
+    mutating func noteResponse(from node: NodeNumber) {
+        if Int(node.rawValue) < askedNs.count { askedNs[Int(node.rawValue)] = 0 }
+    }
+
+    @inline(__always)
+    func isSilent(_ node: NodeNumber, _ now: Now) -> Bool {
+        let index = Int(node.rawValue)
+        return index < askedNs.count && askedNs[index] != 0
+            && now.monotonicNs >= askedNs[index] + Self.silenceNs
+    }
+}
