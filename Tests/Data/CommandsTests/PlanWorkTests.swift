@@ -49,6 +49,29 @@ import Testing
         }
     }
 
+    /// Reading the large source would need a worker.
+    @Test(arguments: [
+        ("ZINTER 2 s small WEIGHTS 5 1 WITHSCORES", Reply.pairs([.bulk("10000001"), .double(7)])),
+        (
+            "ZINTER 3 z small t AGGREGATE MAX WITHSCORES", .pairs([])
+        ),
+        (
+            "ZINTER 3 z small s AGGREGATE MAX WITHSCORES",
+            .pairs([.bulk("10000001"), .double(3_471_579_329_700_057)])
+        ),
+        ("ZDIFF 3 small t z WITHSCORES", .pairs([.bulk("other"), .double(3)])),
+        ("ZINTERSTORE d 2 small z", .integer(1)), ("ZINTERCARD 2 z small", .integer(1)),
+    ])
+    func `a large source is asked only for the members of a small one`(
+        line: String, expected: Reply
+    ) throws {
+        var store = makeStore(count: 9000)
+        store.run(line: "ZADD small 2 10000001 3 other")
+        let (reply, works) = try run(line, on: &store)
+        #expect(reply == expected)
+        #expect(works == 0)
+    }
+
     @Test(arguments: [10, 9000])
     func `only large sources need a worker, which computes what the loop would`(count: Int) throws {
         let original = makeStore(count: count)

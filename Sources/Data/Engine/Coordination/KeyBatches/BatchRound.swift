@@ -20,9 +20,24 @@ struct BatchRound: InFlight {
         case prepare(Reply)
         /// The write is stored here. Only the peers still have these locks.
         case commit(StoredWrite, HeldLocks)
+
+        var handle: CacheHandle? {
+            switch self {
+            case .check(let handle), .lock(let handle): handle
+            case .prepare, .commit: nil
+            }
+        }
+
+        var reply: Reply? {
+            switch self {
+            case .check, .lock: nil
+            case .prepare(let reply): reply
+            case .commit(let write, _): write.reply
+            }
+        }
     }
 
-    struct Member: Sendable {
+    struct Member: InFlight {
         var command: PendingCommand
         let replicas: ReplicaSet
         let work: Work
@@ -75,6 +90,22 @@ struct BatchRound: InFlight {
         (self.size, self.batch) = (self.size + size, max(self.batch, batch))
         items.append(item)
         members.append(consume member)
+    }
+
+    /// Answers the steps that have stored something, once that is safe here too. Returns how many.
+    mutating func acknowledge(_ replies: inout Replies, _ context: inout ShardContext) -> Int {
+        let isDurable = context.settings.acknowledgesDurable || wantsDurability
+        let hold = context.batches.left(of: Hold(batch: batch, isDurable: isDurable))
+        var count = 0
+        for index in members.indices {
+            members[index]?.update { member in
+                guard let reply = member.work.reply else { return }
+                replies.respond(to: member.command.request.origin, reply, after: hold, &context)
+                count += 1
+            }
+        }
+        isAnswered = true
+        return count
     }
 
     var awaitedNodes: [NodeNumber] { peers.indices.filter(awaited.contains).map { peers[$0] } }

@@ -83,12 +83,12 @@ extension Coordination {
         for member in progress.leaving {
             leave(member, of: id, isAnswered: progress.wasAnswered, &store, &context)
         }
-        guard progress.hasQuorum,
-            let round = progress.isOver ? batchRounds.remove(id) : batchRounds.rounds[id],
-            !progress.wasAnswered
-        else { return }
-        _ = batchRounds.rounds.update(id) { $0.isAnswered = true }
-        answer(round, id, &store, &context)
+        guard progress.hasQuorum else { return }
+        if !progress.wasAnswered {
+            let count = batchRounds.rounds.update(id) { $0.acknowledge(&replies, &context) }
+            batchRounds.commandCount -= count ?? 0
+        }
+        if progress.isOver { run(batchRounds.remove(id), id, &store, &context) }
     }
 
     private struct Progress {
@@ -100,29 +100,23 @@ extension Coordination {
         let isOver: Bool
     }
 
-    /// Enough peers have served the members that are left.
-    private mutating func answer(
-        _ round: BatchRound, _ id: UInt64, _ store: inout ReplicaStore,
+    /// Runs the reads or `begin` steps of a round that has ended.
+    private mutating func run(
+        _ round: consuming BatchRound, _ id: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        let isDurable = context.settings.acknowledgesDurable || round.wantsDurability
-        let hold = context.batches.left(of: Hold(batch: round.batch, isDurable: isDurable))
         for index in round.members.indices {
-            guard let member = round.members[index] else { continue }
-            let origin = member.command.request.origin
-            switch member.work {
-            case .prepare(let reply): respond(to: origin, reply, after: hold, &context)
-            case .commit(let write, _): respond(to: origin, write.reply, after: hold, &context)
-            case .check(let handle), .lock(let handle):
-                let fingerprint = round.items[index].fingerprint
-                guard store.withObject(handle, { $0.fingerprint == fingerprint }),
-                    run(member, of: id, on: handle, &store, &context)
-                else {
-                    leave(member, of: id, isAnswered: false, &store, &context)
-                    continue
-                }
-                store.unpin(handle)
+            guard let member = round.members[index].take(), let handle = member.work.handle else {
+                continue
             }
+            let fingerprint = round.items[index].fingerprint
+            guard store.withObject(handle, { $0.fingerprint == fingerprint }),
+                run(member, of: id, on: handle, &store, &context)
+            else {
+                leave(member, of: id, isAnswered: false, &store, &context)
+                continue
+            }
+            store.unpin(handle)
             batchRounds.commandCount -= 1
         }
     }

@@ -6,7 +6,7 @@ internal import MartletRESP
 internal import MartletRecords
 
 /// One key of a `Transaction`, at the coordinator that has locked it.
-struct Branch: Sendable {
+struct Branch: InFlight {
     let id: TransactionID
     let locks: HeldLocks
     var staged: StagedObject

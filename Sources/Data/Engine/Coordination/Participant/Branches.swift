@@ -17,7 +17,7 @@ struct Branches: Sendable {
 
     /// An index is valid until a branch is removed.
     subscript(at index: Int) -> Branch {
-        @inline(__always) _read { yield table.values[index] }
+        @inline(__always) get { table.values[index] }
         @inline(__always) _modify { yield &table.values[index] }
     }
 

@@ -50,10 +50,13 @@ extension Coordination {
 
         var record: [UInt8]
         var reply = (index == nil ? StepResult.Commit.recordStored : .branchStored).reply
-        if let index, store.canCommit(participant.branches[at: index].staged, to: handle, &context)
+        if let index,
+            let stored = participant.branches[at: index].update({
+                store.canCommit($0.staged, to: handle, &context)
+                    ? store.commit($0.staged, record: known, to: handle, &context) : nil
+            })
         {
-            record = store.commit(
-                participant.branches[at: index].staged, record: known, to: handle, &context)
+            record = stored
             guard !record.isEmpty else {
                 return respond(to: request.origin, CoordinationError.notMerged, &context)
             }

@@ -127,9 +127,9 @@ extension Coordination {
     private mutating func prepare(
         branchAt index: Int, for request: Request, _ context: inout ShardContext
     ) {
-        let reply =
-            participant.branches[at: index].refusal(toPrepare: request, &context)
-            ?? participant.branches[at: index].prepare()
+        let reply = participant.branches[at: index].update {
+            $0.refusal(toPrepare: request, &context) ?? $0.prepare()
+        }
         guard participant.branches[at: index].id.usesIntents, !reply.isError else {
             return respond(to: request.origin, reply, &context)
         }

@@ -323,13 +323,15 @@ extension Coordination {
             ?? ReadQuorum.Shortfall(
                 unaskedOf: bounded.r, pr: bounded.pr, isPrimary: replicas.isHeldHere)
         let arePrimaries = shortfall.kind == .primaries
+        // The round may have been for another command, which needs more replicas.
+        let required = min(shortfall.required, arePrimaries ? bounded.pr : bounded.r)
         // With enough responses, a primary has waited for a lock, and a fallback for a response
         // that knows the key.
         let reply =
-            shortfall.answered >= min(shortfall.required, arePrimaries ? bounded.pr : bounded.r)
+            shortfall.answered >= required
             ? replicas.isHeldHere ? CoordinationError.lockTimeout : CoordinationError.unknownKey
             : CoordinationError.noQuorum(
-                shortfall.answered, of: shortfall.required, arePrimaries: arePrimaries,
+                shortfall.answered, of: required, arePrimaries: arePrimaries,
                 ns: context.now.monotonicNs - command.arrivedNs,
                 mayHaveRun: command.request.operation.kind != .read
                     && !context.usesMajorities(replicas))
