@@ -163,7 +163,7 @@ class PackageTests(unittest.TestCase):
         self.assertEqual(self.complete("martletctl", "status", "--kee"), [])
         self.assertEqual(self.complete("martlet", "--log-level", "=", "w"), ["warn"])
         self.assertEqual(self.complete("martlet-dump", "ex"), ["export"])
-        self.assertEqual(self.complete("martlet-bench", "m"), ["mget", "mset"])
+        self.assertEqual(self.complete("martlet-bench", "m"), ["mget", "mset", "mixed"])
 
     def test_reinstalling_and_uninstalling_touch_only_what_was_installed(self) -> None:
         prefix = self.scratch / "other"
