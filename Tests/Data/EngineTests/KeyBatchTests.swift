@@ -90,6 +90,15 @@ import Testing
         #expect(try stage.test.replies(client).last?.strings == Self.keys.map { _ in "0" })
     }
 
+    @Test func `a read that leaves its batch joins the lane of a later one`() throws {
+        let stage = try stage()
+        let (client, _) = try send(Self.get, until: .check, stage)
+        try stage.test.send("GET k0", at: 1, on: client)
+        stage.cluster.wait(ms: 300)
+        stage.releaseAll()
+        #expect(try stage.test.replies(client).allSatisfy { !$0.isError })
+    }
+
     private func inflict(_ fault: Fault, on node: Int, _ stage: StagedCluster) {
         switch fault {
         case .loss: _ = stage.cluster.network.takeHeld(.init(from: 1, to: node))

@@ -12,7 +12,10 @@ internal import MartletReplication
 extension Coordination {
     /// Restarts the commands that have left a round, and sends the rounds of this pass.
     mutating func sendBatches(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        for command in exchange(&batchRounds.returned, with: []) {
+        for var command in exchange(&batchRounds.returned, with: []) {
+            // It may join a lane behind commands that have arrived since.
+            lastSequence += 1
+            command.sequence = lastSequence
             start(command, &store, &context)
         }
         for index in batchRounds.unsent.indices { send(batch: batchRounds.unsent[index], &context) }

@@ -103,6 +103,9 @@ extension Coordination {
     ) {
         let (request, wait) = (command.request, queues[lane].wait)
         invariant(wait != .nothing, "a lane was left without anything to wait for")
+        invariant(
+            queues[lane].commands.last.map { queues[$0].command.sequence < command.sequence }
+                != false, "a lane's commands are out of order")
         if injected(.overtakesWaiting), overtakeKeyWait(command, wait, &store, &context) { return }
         if injected(.overtakesInTurns), overtakeTurn(command, wait, &store, &context) { return }
         if case .line(let line) = wait, rejectIfSlotIsBusy(request, at: line, &context) { return }
