@@ -197,7 +197,7 @@ private struct Foreground {
             for _ in 0..<20 { pacer.noteForeground(serviceNs: 1_000_000) }
             pacer.tick(nowNs: nowNs)
         }
-        #expect(300_000..<550_000 ~= longestNs)
+        #expect(200_000..<500_000 ~= longestNs)
     }
 
     @Test func `work that begins anew begins slowly, and is soon as fast as it may`() {

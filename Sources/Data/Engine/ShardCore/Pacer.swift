@@ -50,7 +50,7 @@ public struct Pacer: Sendable {
     /// bursts take on this machine, so that a pass spends less than 0.5 ms.
     private static let burstsPerSecond = 500
     private static let burstSizes = (2 << 10)...(32 << 10)
-    private static let burstNsMax: UInt64 = 350_000
+    private static let burstNsMax: UInt64 = 250_000
     private static let pauseNsMin: UInt64 = 1_000_000
     /// The time between baseline probes; much shorter while the baseline is uncertain.
     private static let probePeriodNs: UInt64 = 60_000_000_000
@@ -84,7 +84,7 @@ public struct Pacer: Sendable {
     /// When there was last almost no background work.
     private var lastQuietNs: UInt64 = 0
     /// Whether the last interval had no client load, local or from peers.
-    private var isIdle = false
+    private(set) var isIdle = false
     /// Until then another thread may be working at `rate`.
     private var leasedUntilNs: UInt64 = 0
 

@@ -115,6 +115,8 @@ struct Replica {
     /// The loop does nothing for so long, not even tick.
     mutating func standStill(ms: UInt64) { nowNs += ms * 1_000_000 }
 
+    mutating func spendBackground(bytes: Int) { plane.pacer.spend(bytes) }
+
     mutating func setWaitMax(ms: UInt64) { plane.admission.waitNsMax = ms * 1_000_000 }
 
     mutating func wait(ms: UInt64) {

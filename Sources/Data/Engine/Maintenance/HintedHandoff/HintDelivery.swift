@@ -15,9 +15,10 @@ struct HintDelivery: Sendable {
         let since: UInt64
     }
 
-    /// A chunk is one message, built in one pass of the holder's loop. At 1 µs per hint it delays
-    /// clients by a quarter of a millisecond.
+    /// A chunk is one message. It is built in one pass of the holder's loop, and deleted in one.
     static let chunkMax = ScanLimits(entriesMax: 256, bytesMax: 64 << 10)
+    /// The same beside clients. At 2 µs per hint it delays them by a quarter of a millisecond.
+    static let busyChunkMax = ScanLimits(entriesMax: 128, bytesMax: chunkMax.bytesMax)
     /// The full chunks of release 0.2.0 have no more.
     private static let fullCountMin = 96
 

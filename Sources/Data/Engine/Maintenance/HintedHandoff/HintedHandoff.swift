@@ -8,7 +8,8 @@ internal import MartletRecords
 /// Delivers the hints that this shard keeps for other nodes.
 ///
 /// A chunk is read off the loop, sent as one message, and deleted once the receiver has it past an
-/// fsync. The receiver sets the pace by when it responds, and by its window.
+/// fsync. The receiver sets the pace by when it responds, and by its window. One fsync acknowledges
+/// many chunks, so their deletion is paced too.
 struct HintedHandoff: MaintenanceJob {
     enum Notice: Sendable {
         /// This node's response to hints that it has delivered to itself.
@@ -28,6 +29,16 @@ struct HintedHandoff: MaintenanceJob {
         var hints: [(key: ObjectKey, name: [UInt8], size: Int, isPatch: Bool)] = []
         /// What it takes of the receiver's window.
         var bytes = 0
+
+        /// The part of `bytes` that is charged when the hints are deleted.
+        var deletionCost: Int { hints.count * Pacer.bulkRecordCost }
+    }
+
+    /// A chunk that its receiver has stored, except for the refused hints.
+    private struct Acknowledged: Sendable {
+        let chunk: Chunk
+        let receiver: NodeNumber
+        let refused: [HandoffRefusal]
     }
 
     /// After this time the chunk was lost, or the receiver is stalled.
@@ -38,6 +49,8 @@ struct HintedHandoff: MaintenanceJob {
     /// Ascending by target.
     private var deliveries: [HintDelivery] = []
     private var chunks = RequestTable<Chunk>(nil)
+    /// Oldest first. They count towards the window until they are deleted.
+    private var acknowledged: [Acknowledged] = []
     private var lastScan: UInt64 = 0
     private var nextSecondNs: UInt64 = 0
 
@@ -50,6 +63,11 @@ struct HintedHandoff: MaintenanceJob {
         deliveries.firstIndex { $0.target == target && $0.isRunning }
     }
 
+    /// The chunks that have been sent for the target, and are not deleted yet.
+    private func openChunks(of target: NodeNumber) -> [Chunk] {
+        (chunks.entries.map(\.pending) + acknowledged.map(\.chunk)).filter { $0.target == target }
+    }
+
     // MARK: Passes
 
     mutating func tick(_: Void, _ store: inout ReplicaStore, _ context: inout ShardContext) {
@@ -57,9 +75,10 @@ struct HintedHandoff: MaintenanceJob {
         let targets = store.hints.accounts.targets
         if !targets.elementsEqual(deliveries.lazy.map(\.target)) {
             deliveries = targets.map { delivery(to: $0) ?? HintDelivery(target: $0) }
-            chunks.cancel { !targets.contains($0.target) }
+            cancelChunks { !targets.contains($0) }
         }
         guard !deliveries.isEmpty else { return }
+        deleteAcknowledged(&store, &context)
         let nowNs = context.now.monotonicNs
         for index in deliveries.indices {
             if !deliveries[index].isRunning, nowNs >= deliveries[index].restUntilNs,
@@ -101,9 +120,7 @@ struct HintedHandoff: MaintenanceJob {
     {
         guard deliveries[index].isRunning, deliveries[index].scan == nil else { return }
         let delivery = deliveries[index]
-        let bytesInFlight = chunks.entries.reduce(0) {
-            $0 + ($1.pending.target == delivery.target ? $1.pending.bytes : 0)
-        }
+        let bytesInFlight = openChunks(of: delivery.target).reduce(0) { $0 + $1.bytes }
         guard bytesInFlight == 0 || bytesInFlight < delivery.windowBytes,
             context.mayWorkInBackground(orWakeAt: &wakeNs)
         else { return }
@@ -123,10 +140,11 @@ struct HintedHandoff: MaintenanceJob {
             deliveries[index].scan = HintDelivery.Scan(
                 token: token, partition: partition, isFromStart: next == nil,
                 since: hints.changes.last)
+            let limits = context.pacer.isIdle ? HintDelivery.chunkMax : HintDelivery.busyChunkMax
             // The scan must see what was stored and deleted so far.
             return context.effects.append(
                 .scan(
-                    from: next ?? range.start, to: range.end, HintDelivery.chunkMax, token,
+                    from: next ?? range.start, to: range.end, limits, token,
                     after: context.batches.holdForStores))
         }
         guard bytesInFlight == 0 else { return }
@@ -143,9 +161,14 @@ struct HintedHandoff: MaintenanceJob {
     /// No hint is deleted for a response that comes after this.
     private mutating func endPass(_ index: Int) {
         let target = deliveries[index].target
-        chunks.cancel { $0.target == target }
+        cancelChunks { $0 == target }
         deliveries[index].isRunning = false
         deliveries[index].scan = nil
+    }
+
+    private mutating func cancelChunks(ofTargets isCancelled: (NodeNumber) -> Bool) {
+        chunks.cancel { isCancelled($0.target) }
+        acknowledged.removeAll { isCancelled($0.chunk.target) }
     }
 
     /// Ends the pass, and delays the next.
@@ -227,7 +250,7 @@ struct HintedHandoff: MaintenanceJob {
         if injected(.dropsHintsEarly) { drop(chunk, &store.hints, &context) }
         let deadlineNs = context.now.monotonicNs + Self.timeoutNs
         let id = chunks.issue(chunk, to: [node], deadlineNs: deadlineNs)
-        context.pacer.spend(chunk.bytes)
+        context.pacer.spend(chunk.bytes - chunk.deletionCost)
         guard node != context.routing.node else {
             let handoff = IncomingHandoff(
                 link: nil, node: context.routing.node, id: id, entries: entries)
@@ -237,7 +260,6 @@ struct HintedHandoff: MaintenanceJob {
         context.send(.handoff(id: id, entries: entries), to: node, about: replicas)
     }
 
-    /// Deletes the hints that the receiver has stored, unless they have changed since.
     mutating func receive(
         _ response: PeerResponse, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
@@ -255,6 +277,27 @@ struct HintedHandoff: MaintenanceJob {
         let isRemote = context.routing.regions.isRemote(response.node)
         deliveries[index].windowBytes = min(
             Int(clamping: windowBytes), isRemote ? HintDelivery.remoteWindowBytesMax : .max)
+        acknowledged.append(Acknowledged(chunk: chunk, receiver: response.node, refused: refused))
+        deleteAcknowledged(&store, &context)
+    }
+
+    private mutating func deleteAcknowledged(
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        while !acknowledged.isEmpty, context.mayWorkInBackground(orWakeAt: &wakeNs) {
+            delete(acknowledged.removeFirst(), &store, &context)
+        }
+    }
+
+    /// Deletes the hints that the receiver has stored, unless they have changed since.
+    private mutating func delete(
+        _ stored: Acknowledged, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (chunk, refused) = (stored.chunk, stored.refused)
+        guard let index = runningDelivery(to: chunk.target) else {
+            fatalError("an acknowledged chunk of hints has outlived its pass")
+        }
+        context.pacer.spend(chunk.deletionCost)
         var account = store.hints.accounts.account(chunk.target, chunk.partition)
         var isKept = [Bool](repeating: false, count: chunk.hints.count)
         for refusal in refused where isKept.indices.contains(refusal.index) {
@@ -290,7 +333,7 @@ struct HintedHandoff: MaintenanceJob {
             store.hints.keep(account, of: chunk.target, chunk.partition, &context)
         }
         if HintDelivery.isFull(count: removed, bytes: removedBytes) {
-            outbox.post(.antiEntropy(.hintBacklog(response.node)), &context)
+            outbox.post(.antiEntropy(.hintBacklog(stored.receiver)), &context)
         }
         context.counters.hintsDelivered += UInt64(removed)
         deliveries[index].delivered += UInt64(removed)
@@ -335,9 +378,9 @@ struct HintedHandoff: MaintenanceJob {
 
     mutating func interrupt(_ change: Routing.Change, _: inout ShardContext) {
         for (index, delivery) in deliveries.enumerated() {
-            let sent = chunks.entries.filter { $0.pending.target == delivery.target }
             let partitions =
-                sent.map(\.pending.partition) + (delivery.scan.map { [$0.partition] } ?? [])
+                openChunks(of: delivery.target).map(\.partition)
+                + (delivery.scan.map { [$0.partition] } ?? [])
             if partitions.contains(where: change.concerns) { endPass(index) }
         }
     }
