@@ -1,5 +1,6 @@
 import MartletEssentials
 import MartletInjection
+import MartletMembership
 import MartletObjects
 import MartletPeerProtocol
 import MartletRESP
@@ -78,6 +79,90 @@ import Testing
         #expect(Self.keys.allSatisfy { copies($0, stage).count == 1 })
         #expect(try stage.ask(Self.set(2), at: 3) == "OK")
         for node in stage.nodes { #expect(try stage.test.plane(node).leftovers == []) }
+    }
+
+    enum Event: CaseIterable { case fullDisk, emptyDisk, oldDisk, join, split, flush }
+
+    @Test(arguments: [Phase.lock, .prepare, .commit], Event.allCases)
+    func `a write stays whole through an event in any phase`(phase: Phase, event: Event) throws {
+        let stage = try stage()
+        let (cluster, oldDisk) = (stage.cluster, stage.cluster[3].disk)
+        try stage.send(Self.set(1), at: 1)
+        let (client, _) = try send(Self.set(2), until: phase, stage)
+        // The batch stays held, and all that is sent after it goes ahead.
+        let late = [2, 3].flatMap { cluster.network.takeHeld(.init(from: 1, to: $0)) }
+        stage.releaseAll()
+        switch event {
+        case .fullDisk: cluster.post(.spaceChanged(isLow: true), to: 3, shard: 0)
+        case .emptyDisk, .oldDisk:
+            cluster.crash(3, losesPower: false)
+            cluster.putBack(3, to: event == .oldDisk ? oldDisk : oldDisk.wiped)
+            cluster.start(3)
+        case .join:
+            cluster.addNode()
+            cluster.governance.join(4, at: 1)
+        case .split: cluster.governance.propose(.split(partitions: 128), at: 1)
+        case .flush: try stage.send("FLUSHALL", at: 2)
+        }
+        cluster.wait(ms: 20)
+        for envelope in late { cluster.mail.planArrival(envelope) }
+        let reply = try stage.reply(client)
+        cluster.post(.spaceChanged(isLow: false), to: 3, shard: 0)
+        cluster.wait(ms: 15_000)
+        #expect(reply == "OK" || event == .flush)
+        for node in [1, 2] {
+            let values = Set(
+                try stage.test.ask(Self.get, at: node).summary.split(separator: " ").map {
+                    $0.filter(\.isNumber)
+                })
+            #expect(values == ["2"] || event == .flush && values == [""])
+            #expect(try stage.test.plane(node).leftovers == [])
+        }
+    }
+
+    @Test(arguments: [Phase.lock, .prepare, .commit])
+    func `keys that expire in any phase get the new value`(phase: Phase) throws {
+        let stage = try stage()
+        for key in Self.keys { try stage.send("PEXPIRE \(key) 100", at: 1) }
+        let (client, _) = try send(Self.set(1), until: phase, stage)
+        stage.cluster.wait(ms: 120)
+        stage.cluster.sweepAll()
+        stage.releaseAll()
+        #expect(try stage.reply(client) == "OK")
+        stage.cluster.wait(ms: 1000)
+        #expect(try stage.test.ask(Self.get, at: 3).strings == Self.keys.map { _ in "1" })
+        #expect(Self.keys.allSatisfy { copies($0, stage).count == 1 })
+    }
+
+    @Test func `a command with more keys than a message holds takes several`() throws {
+        let stage = try stage()
+        let keys = (0..<KeyBatch.itemsMax + 44).map { "m\($0)" }
+        let set = { (value: Int) in "MSET " + keys.map { "\($0) \(value)" }.joined(separator: " ") }
+        #expect(try stage.ask(set(0), at: 1) == "OK")
+        stage.cluster.wait(ms: 100)
+        let counts = try stage.messages(of: set(1), at: 1).compactMap { message in
+            if case .batch(_, let batch) = message { batch.items.count } else { nil }
+        }
+        // Three phases, each to two peers.
+        #expect(counts.reduce(0, +) == 6 * keys.count)
+        #expect(counts.allSatisfy { $0 <= KeyBatch.itemsMax })
+        let get = "MGET " + keys.joined(separator: " ")
+        #expect(try stage.test.ask(get, at: 2).strings == keys.map { _ in "1" })
+    }
+
+    @Test func `a peer with more shards gets a batch for each`() throws {
+        let stage = try stage()
+        stage.cluster[3].shards = 3
+        stage.restart(3)
+        stage.cluster.post(.peerSupportsTrees(NodeNumber(rawValue: 3), shards: 3), to: 1, shard: 0)
+        stage.cluster.wait(ms: 3000)
+        #expect(try stage.ask(Self.set(1), at: 1) == "OK")
+        stage.cluster.wait(ms: 100)
+        let before = try stage.test.plane(1).counters.unbatchedKeys
+        let phases = try stage.messages(of: Self.set(2), at: 1).compactMap(\.phase)
+        #expect(phases.count { $0 == .commit } > 2)
+        #expect(try stage.test.plane(1).counters.unbatchedKeys == before)
+        #expect(Self.keys.allSatisfy { copies($0, stage).count == 1 })
     }
 
     @Test(arguments: Fault.allCases)

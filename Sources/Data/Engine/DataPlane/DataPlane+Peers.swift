@@ -63,9 +63,9 @@ extension DataPlane {
 
     private mutating func prefetch(_ batch: KeyBatch) {
         switch batch.action {
-        case .check, .lock: prefetch(batch.items.map { .read(Position(rawValue: $0.key.position)) })
-        // Their locks have just brought the entries into the processor's cache.
-        case .prepare, .commit: break
+        case .check, .lock, .prepare:
+            prefetch(batch.items.map { .read(Position(rawValue: $0.key.position)) })
+        case .commit: prefetch(batch.items.map { .write(Position(rawValue: $0.key.position)) })
         }
     }
 }

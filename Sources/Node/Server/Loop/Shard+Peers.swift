@@ -183,7 +183,7 @@ extension Shard: PeerHost {
     func forget(_ link: LinkID) { peers.forget(link) }
 
     func hearClock(of node: NodeNumber, remoteNs: UInt64, atNs: UInt64) {
-        apply(.peerClockReceived(node, remoteNs: remoteNs, atNs: atNs))
+        enqueue(.peerClockReceived(node, remoteNs: remoteNs, atNs: atNs))
     }
 
     func hear(_ header: PeerFrameHeader, from node: NodeNumber) {
