@@ -126,6 +126,9 @@ public enum Invocation: Sendable {
         if ofClient, body.elements != nil { body.elementCount = nil }
         guard let keyIndex = spec.keyIndex, keyIndex < all.count else { throw spec.arityFailure }
         guard all[keyIndex].count <= KeyRequest.keySizeMax else { throw .keyTooLarge }
+        if spec.keys[0].access.isSuperset(of: [.readWrite, .delete]) {
+            body.traits.insert(.removesData)
+        }
         // Release fe9185f finds the key of a forwarded OBJECT or MEMORY only in upper case.
         if !spec.isInternal {
             uppercase(&all[0])

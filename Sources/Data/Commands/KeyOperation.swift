@@ -33,12 +33,14 @@ struct KeyOperation: Sendable {
         static let unpacksCollection = Traits(rawValue: 1 << 9)
         /// Its outcome may be redundant.
         static let mayBeRedundant = Traits(rawValue: 1 << 10)
+        /// Its key's spec says that it removes data from the value, as a pop does.
+        static let removesData = Traits(rawValue: 1 << 11)
     }
 
     let kind: Operation.Kind
     let payloadSize: Int
     let workload: WorkEstimate
-    let traits: Traits
+    var traits: Traits
     let evaluate: Evaluator
     var engineOperation: EngineOperation?
     /// Nil unless a large reply can be streamed.

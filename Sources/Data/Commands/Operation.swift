@@ -153,6 +153,9 @@ public enum Operation: Sendable, Equatable {
     /// See `Outcome.isRedundant`.
     public var mayBeRedundant: Bool { traits.contains(.mayBeRedundant) }
 
+    /// See `KeyOperation.Traits.removesData`.
+    public var removesData: Bool { traits.contains(.removesData) }
+
     var isRecent: Bool { traits.contains(.isRecent) }
 
     /// Nil for any other operation.

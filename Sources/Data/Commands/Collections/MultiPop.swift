@@ -28,20 +28,19 @@ struct MultiPop: MultiKeyCommand {
     var untried: ArraySlice<[UInt8]>
     let end: End
     private var current: [UInt8] = []
-    private var pop: Operation
+    /// Parsed when it is first needed.
+    private var pop: Operation?
     private let count: Int
+    private var wantsReceipts = false
 
     init(keys: [[UInt8]], from end: End, count: Int) {
         untried = keys[...]
         self.end = end
         self.count = count
-        pop = Operation(end.command, String(count))
     }
 
     /// See `Reinsertion`. The caller takes the receipt out of each reply.
-    mutating func askForReceipts() {
-        pop = Operation("martlet.borrow", end.rawValue, String(count))
-    }
+    mutating func askForReceipts() { (wantsReceipts, pop) = (true, nil) }
 
     /// Parses `numkeys key... end [COUNT count]`, which starts at the argument `start`.
     init(_ arguments: any RequestArguments, countAt start: Int, ends: [End]) throws(CommandFailure)
@@ -78,8 +77,15 @@ struct MultiPop: MultiKeyCommand {
             return .finished(.array([.bulk(current), .array(pairs)]))
         }
         guard let key = untried.popFirst() else { return .finished(.nullArray) }
-        current = key
-        return .each([key], pop)
+        let operation = pop ?? parsePop()
+        (current, pop) = (key, operation)
+        return .each([key], operation)
+    }
+
+    private func parsePop() -> Operation {
+        wantsReceipts
+            ? Operation("martlet.borrow", end.rawValue, String(count))
+            : Operation(end.command, String(count))
     }
 }
 

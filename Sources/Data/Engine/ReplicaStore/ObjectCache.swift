@@ -388,6 +388,8 @@ struct CacheEntry {
     /// What the partition's Merkle tree has counted for the key.
     var digest = KeyMark.none
     var size: Int32 = 0
+    /// See `isShared`.
+    var sharedUntilMs: UInt32 = 0
     /// The lifetime in the partition's key count. The object's may change several times before it
     /// is stored.
     var counted = Lifetime.over

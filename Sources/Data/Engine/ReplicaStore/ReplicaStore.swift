@@ -92,7 +92,7 @@ struct ReplicaStore: Sendable {
         cache.look(handle) { body($0.object) }
     }
 
-    /// Reads an entry in place. `body` may change `usedSeconds` and nothing else.
+    /// Reads an entry in place. `body` may change only `usedSeconds` and `sharedUntilMs`.
     @inline(__always)
     mutating func withEntry<Result>(_ handle: CacheHandle, _ body: (inout CacheEntry) -> Result)
         -> Result

@@ -13,10 +13,8 @@ struct Collisions: Sendable {
     struct RecentKeys: Sendable {
         private static let keptNs: UInt64 = 1_000_000_000
 
-        private var entries: [(position: UInt64, untilNs: UInt64)]
-
-        /// - Parameter count: a power of two.
-        init(count: Int) { entries = Array(repeating: (0, 0), count: count) }
+        /// Their number is a power of two.
+        private var entries = Array(repeating: (position: UInt64(0), untilNs: UInt64(0)), count: 64)
 
         mutating func note(_ key: ObjectKey, _ now: Now) {
             entries[index(of: key)] = (key.position.rawValue, now.monotonicNs + Self.keptNs)
@@ -38,9 +36,7 @@ struct Collisions: Sendable {
     private static let silenceNs: UInt64 = 10_000_000
 
     /// The keys on which proposals have collided.
-    var contended = RecentKeys(count: 64)
-    /// The keys that another coordinator has written.
-    var shared = RecentKeys(count: 512)
+    var contended = RecentKeys()
     /// By node number: when it was first sent a proposal after its last response; otherwise 0.
     private var askedNs: [UInt64] = []
 

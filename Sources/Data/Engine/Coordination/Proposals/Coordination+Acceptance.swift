@@ -24,7 +24,7 @@ extension Coordination {
     ) {
         let (write, key) = (proposal.write, store.withEntry(handle) { $0.key })
         let owner = KeyLocks.Owner(round: write.lock, link: proposal.link)
-        collisions.shared.note(key, context.now)
+        store.withEntry(handle) { $0.noteShared(context.now) }
         let hasLock = write.lock != 0 && lockService.keyLocks.isHeld(by: owner, on: key)
         if let refusal = refusal(of: proposal, hasLock: hasLock, handle, &store, &context) {
             return refuse(proposal, refusal, on: key, &context)

@@ -49,9 +49,11 @@ extension Coordination {
     ) -> Evaluation? {
         let (key, operation) = (command.request.key, command.request.operation)
         let bounded = command.request.consistency.bounded(by: replicas.primaries)
-        guard command.lock.need == .none, max(bounded.r, bounded.pr) <= 2,
+        // A pop whose outcome is unknown has lost its element.
+        guard !operation.removesData, command.lock.need == .none, max(bounded.r, bounded.pr) <= 2,
             replicas.isAnyPairMajority, locksMajority(command.request, replicas, context),
-            !collisions.shared.contains(key, context.now), areAllResponding(replicas, &context),
+            !store.withEntry(handle, { $0.isShared(context.now) }),
+            areAllResponding(replicas, &context),
             !context.isGlobal(key), mayProposeAtOnce(key, replicas, &context),
             isSettled(key, handle, &store, &context),
             // One locking round serves all the commands that wait.
@@ -66,7 +68,7 @@ extension Coordination {
         let evaluation = Evaluator.evaluate(
             command.request, handle: handle, in: EvaluationScope(hasSeenAll: true), &store, &context
         )
-        // A pop whose outcome is unknown has lost its element.
+        // Other commands show only now that they take elements, as `XREADGROUP` does.
         guard case .write(_, .plain(let mutation)) = evaluation,
             !WriteNeeds(.plain(mutation), of: operation).consumes
         else { return nil }
