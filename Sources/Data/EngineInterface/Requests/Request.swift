@@ -77,6 +77,9 @@ public struct Request: Sendable {
     public var consistency: Consistency
     /// Its sender sets the kinds of reads and of a block's parts, and the engine the others.
     package var kind = Kind.plain
+    /// The part of its timeout that a large transaction has added for its size. Its own data may
+    /// stall a node for so long.
+    package var allowanceMs: UInt32 = 0
     /// Set if it may write only by a proposal.
     package var receipt: ReceiptTerms?
     /// A write must not start from this time on, by this node's monotonic clock: the node that

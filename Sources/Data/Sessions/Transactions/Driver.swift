@@ -96,6 +96,7 @@ final class Driver {
             timeoutMs + allowanceMs > (sender.consistency.timeoutMs ?? usualMs) + usualMs / 2
         else { return }
         sender.consistency.timeoutMs = timeoutMs + allowanceMs
+        sender.allowanceMs = UInt32(clamping: allowanceMs)
         renewLease()
     }
 
@@ -265,7 +266,8 @@ final class Driver {
         releaseAll { [self] in
             (id, group.keys) = (desk.janitor.nextID(), KeyTable())
             (written, writtenSize, nowMs, hasBegun, hasTwoClocks) = ([], 0, 0, false, false)
-            (sender.consistency, isCommitting) = (group.first.consistency, false)
+            (sender.consistency, sender.allowanceMs) = (group.first.consistency, 0)
+            isCommitting = false
             if balance != nil { balance = SpaceBalance() }
             start()
         }

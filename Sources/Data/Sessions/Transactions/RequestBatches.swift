@@ -16,6 +16,8 @@ final class RequestBatches {
     struct Sender {
         var session = RequestNumber.ownSession
         var consistency = ConsistencyOverride()
+        /// See `Request.allowanceMs`.
+        var allowanceMs: UInt32 = 0
     }
 
     private final class Batch {
@@ -98,10 +100,11 @@ final class RequestBatches {
             budget -= 1 + item.operation.payloadSize / Self.bytesOfOne
             let number = RequestNumber.batched(
                 loop: desk.index, session: batch.sender.session, ticket: ticket)
-            host.submit(
-                Request(
-                    origin: .client(number.rawValue), key: item.key, operation: item.operation,
-                    consistency: common ?? desk.rules.resolve(wanted, for: item.key.bytes)))
+            var request = Request(
+                origin: .client(number.rawValue), key: item.key, operation: item.operation,
+                consistency: common ?? desk.rules.resolve(wanted, for: item.key.bytes))
+            request.allowanceMs = batch.sender.allowanceMs
+            host.submit(request)
         }
         guard batch.sentCount == batch.items.count else { return unsent.append(batch) }
         batch.isSending = false

@@ -82,6 +82,7 @@ final class Shard {
     private var closed = WriteBatch()
     /// Which batches are on the disk, and what waits for them.
     private var pass = Pass()
+    private var patience = DiskPatience()
     /// Writes of batches for which no fsync was asked yet.
     private(set) var unsyncedWrites = 0
     private var isCommittingAlways: Bool
@@ -237,6 +238,9 @@ final class Shard {
     }
 
     private func admit(_ request: consuming Request) {
+        if request.allowanceMs > 0 {
+            patience.noteAllowance(ms: request.allowanceMs, nowNs: loop.now.monotonicNs)
+        }
         let (position, isRead) = (request.key.position, request.operation.kind == .read)
         enqueue(.requested(consume request), isRead ? .read(position) : .write(position))
     }
@@ -673,10 +677,9 @@ final class Shard {
 
     /// No client waits longer for the disk than it would for replicas.
     private func giveUpHeldReplies() {
-        let patienceNs = UInt64(configuration.requestTimeoutMs) * 1_000_000
-        let nowNs = loop.now.monotonicNs
-        guard nowNs > patienceNs else { return }
-        let numbers = pass.expireReplies(since: nowNs - patienceNs)
+        let (timeoutMs, nowNs) = (configuration.requestTimeoutMs, loop.now.monotonicNs)
+        guard let sinceNs = patience.overdueNs(timeoutMs: timeoutMs, nowNs: nowNs) else { return }
+        let numbers = pass.expireReplies(since: sinceNs)
         guard !numbers.isEmpty else { return }
         let isFull = services.storage.spaceState != .ample
         let (code, reason) =

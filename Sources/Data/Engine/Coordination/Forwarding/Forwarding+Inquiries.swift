@@ -143,7 +143,7 @@ extension Coordination {
             }
             if abandonRead(number, forward, &store, &context) { continue }
             if isSlow, forward.inquest == nil, stalledPeers.contains(attempt.node) {
-                abandonStep(number, of: forward.entry, at: attempt.node, &store, &context)
+                abandonStep(number, of: forward.entry, attempt, &store, &context)
             }
             guard let inquest = forward.inquest,
                 inquest.askedNs.map({ nowNs >= $0 + StalledPeers.silenceNs })
@@ -185,11 +185,11 @@ extension Coordination {
 
     /// Lets a transaction continue without a stalled node, as if its connection had broken.
     private mutating func abandonStep(
-        _ number: UInt64, of entry: EntryID, at node: NodeNumber, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
+        _ number: UInt64, of entry: EntryID, _ attempt: ForwardRequest.Attempt,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let request = queues[entry].command.request
-        guard
+        let (request, node) = (queues[entry].command.request, attempt.node)
+        guard context.now.monotonicNs >= attempt.atNs + UInt64(request.allowanceMs) * 1_000_000,
             request.operation.isDecision
                 || request.operation.transactionStep?.mayBeRepeated == true,
             !context.routing.access(to: request.key).isLogged,
