@@ -13,10 +13,10 @@ fail() {
 
 misuse() { fail "$1 (see tools/${0##*/} --help)" 2; }
 
-# Makes a release build unless `binaries` already names a folder of programs.
+# find_programs PROFILE. Builds the programs unless `binaries` already names a folder of them.
 find_programs() {
     local program
-    [[ -n $binaries ]] || binaries=$("$root/tools/build" --profile package "${programs[@]}")
+    [[ -n $binaries ]] || binaries=$("$root/tools/build" --profile "$1" "${programs[@]}")
     for program in "${programs[@]}"; do
         [[ -x $binaries/$program ]] || misuse "there is no program $binaries/$program"
     done

@@ -16,7 +16,14 @@ enum Pause {
 
 enum ProcessExit {
     /// Ends the process without running anything else: what is in memory may not be trusted.
-    static func now(status: Int32) -> Never { _exit(status) }
+    static func now(status: Int32) -> Never {
+        #if MARTLET_INSTRUMENTED
+            // An exit handler writes the counts of a training run.
+            exit(status)
+        #else
+            _exit(status)
+        #endif
+    }
 }
 
 private func writeAll(_ descriptor: Int32, _ text: String) {
