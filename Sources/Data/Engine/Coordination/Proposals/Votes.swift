@@ -35,6 +35,9 @@ struct Votes: Sendable {
     private var opposed = PlaceSet()
     /// Whether a replica has its record by a repair, which proves that another has accepted it.
     private var hasSpread = false
+    /// Whether the replica that leaves in a move has dropped the partition. Every node then reads
+    /// and writes a majority of the new primaries, so that of the old ones is no longer needed.
+    private var hasCompanionLeft = false
     /// The refusal that says most about what to do with its commands.
     private(set) var refusal: PeerMessage.Refusal?
 
@@ -46,15 +49,22 @@ struct Votes: Sendable {
     /// Whether some replica is known to have its record.
     var isStored: Bool { !accepted.isEmpty || hasSpread }
 
+    @inline(__always)
+    private func isMajority(_ places: PlaceSet) -> Bool {
+        hasCompanionLeft
+            ? 2 * places.count(below: replicas.primaries) > replicas.primaries
+            : replicas.isMajority(places)
+    }
+
     var verdict: Verdict {
         let own = replicas.ownPlace
         if injected(.choosesByOneAcceptance), !accepted.isEmpty { return .chosen }
-        if replicas.isMajority(accepted.union(own)) || hasSpread && replicas.isAnyPairMajority {
+        if isMajority(accepted.union(own)) || hasSpread && replicas.isAnyPairMajority {
             return .chosen
         }
         guard isStored else { return awaited.isEmpty && doubted.isEmpty ? .refused : .open }
         let willing = needsLock ? locked : PlaceSet(first: replicas.holders)
-        return replicas.isMajority(willing.subtracting(opposed).union(accepted)) ? .open : .defeated
+        return isMajority(willing.subtracting(opposed).union(accepted)) ? .open : .defeated
     }
 
     /// The places among `candidates` to which it may be sent now. An acceptance anywhere else could
@@ -64,7 +74,7 @@ struct Votes: Sendable {
         let assured = locked.union(accepted)
         (needsLock ? candidates.intersection(locked) : candidates)
             .subtracting(awaited.union(accepted).union(opposed))
-            .each { if replicas.isMajority(assured.union(PlaceSet($0))) { targets.insert($0) } }
+            .each { if isMajority(assured.union(PlaceSet($0))) { targets.insert($0) } }
         return targets
     }
 
@@ -85,6 +95,10 @@ struct Votes: Sendable {
         if injected(.repeatsDoubtfulProposals), reason == nil { return }
         guard let reason else { return doubted.insert(place) }
         if reason == .merged { hasSpread = true }
+        if reason == .notReplica, replicas.isCompanionLeaving, place >= replicas.primaries {
+            hasCompanionLeft = true
+            opposed.insert(place)
+        }
         if reason == .diskFull { full.insert(place) }
         if reason == .conflict || reason == .fenced || needsLock && reason == .locked {
             opposed.insert(place)

@@ -1,0 +1,39 @@
+import MartletEssentials
+import MartletPeerProtocol
+import MartletPlacement
+import MartletReplication
+import Testing
+
+@testable import MartletEngine
+@testable import MartletMembership
+
+/// A partition moves from node 3 to node 4. One primary has accepted a proposal and another has
+/// refused it, so a majority of both sets needs the companion.
+@Suite struct VotesTests {
+    @Test(arguments: [
+        (Transfer.Stage.serving, PeerMessage.Refusal.notReplica, true),
+        (.serving, .overloaded, false), (.filling, .notReplica, false),
+    ])
+    func `the new primaries suffice only once the leaver has dropped the partition`(
+        stage: Transfer.Stage, refusal: PeerMessage.Refusal, isChosen: Bool
+    ) {
+        let (leaver, newcomer) = (NodeNumber(rawValue: 3), NodeNumber(rawValue: 4))
+        let (partition, own) = (PartitionID(rawValue: 0), stage == .serving ? newcomer : leaver)
+        let layout = ReplicaSet.Layout(
+            primaries: [own, NodeNumber(rawValue: 1), NodeNumber(rawValue: 2)], fallbacks: [],
+            transfer: Transfer(
+                partition: partition, newcomer: newcomer, leaver: leaver, stage: stage, since: 1),
+            remote: nil)
+        let replicas = ReplicaSet(
+            of: partition, in: Partitioning(count: 64), layout,
+            by: PlacementView(epoch: 1, fence: 1), for: own, isUnverified: false)
+        var votes = Votes(
+            replicas, locked: PlaceSet(first: 2).union(PlaceSet(3)), needsLock: false)
+        votes.noteSent(to: votes.targets(among: PlaceSet(first: 4).subtracting(PlaceSet(0))))
+        votes.noteAccepted(by: 1, isDurable: false)
+        votes.noteFailure(at: 2, .locked)
+        #expect(votes.verdict == .open)
+        votes.noteFailure(at: 3, refusal)
+        #expect(votes.verdict == (isChosen ? .chosen : .open))
+    }
+}
