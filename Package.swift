@@ -61,13 +61,15 @@ let optimised = release("-cross-module-optimization", if: profile == .package)
 
 /// The folders of `Sources`, and the targets in each.
 let groups: [String: [String]] = [
-    "Base": ["Essentials", "HashSlots", "Hashing", "Injection", "Logging", "MartletBuild"],
-    "Model": ["Causality", "Objects", "Records"],
+    "Base": [
+        "Essentials", "HashSlots", "Hashing", "Injection", "Kernels", "Logging", "MartletBuild",
+    ],
+    "Model": ["Causality", "Documents", "Objects", "Records"],
     "Protocol": ["PeerProtocol", "RDB", "RESP", "ScriptInterface"],
     "Cluster": ["Consensus", "ControlPlane", "Membership", "Placement"],
     "Data": [
         "AccessControl", "AntiEntropy", "Backups", "Commands", "Engine", "EngineInterface",
-        "Following", "Jobs", "Replication", "Sessions",
+        "Following", "Jobs", "Query", "Replication", "Search", "Sessions",
     ],
     "Node": [
         "Admin", "BackupStore", "Platform", "Scripting", "Server", "Settings", "Storage", "TLS",
@@ -78,7 +80,7 @@ let groups: [String: [String]] = [
     "C": [
         "CCrypto", "CCurl", "CLinux", "CLua", "CMicroHTTPD", "CRocksDB", "CRocksDBEvents", "CUV",
         "CXXHash",
-        "CCompression", "CZlib",
+        "CCompression", "CStemmer", "CZlib",
     ],
 ]
 
@@ -222,12 +224,14 @@ let package = Package(
         system("CXXHash", pkgConfig: "libxxhash", package: "libxxhash-dev"),
         system("CMicroHTTPD", pkgConfig: "libmicrohttpd", package: "libmicrohttpd-dev"),
         system("CCrypto", pkgConfig: "libcrypto", package: "libssl-dev"),
+        system("CStemmer", package: "libstemmer-dev"),
         system("CZlib", package: "zlib1g-dev"),
         system("CCompression", package: "libzstd-dev"),
 
         // Layer 0.
         library("Injection").with(injection),
         library("Hashing", ["CXXHash"]),
+        library("Kernels", ["CStemmer"]),
         shared("Essentials"),
         shared("HashSlots"),
         library("Histories"),
@@ -242,12 +246,13 @@ let package = Package(
         // Layer 1: pure.
         library("Backups", ["Essentials"]),
         library("Causality", ["Essentials"]),
+        library("Documents", ["Essentials"]),
         library("Placement", ["Essentials", "HashSlots", "Hashing"]),
         shared("RESP", ["Essentials"]),
         library("PeerProtocol", ["Essentials", "Hashing"]),
         library("Objects", ["Causality", "Essentials", "Hashing"]),
         library("Records", ["Essentials", "Hashing", "Placement"]),
-        library("RDB", ["Essentials", "Objects"]),
+        library("RDB", ["Documents", "Essentials", "Objects"]),
         library("ScriptInterface", ["RESP"]),
         // Layer 2: pure.
         library("AntiEntropy", ["Essentials", "Placement", "Records"]),
@@ -255,15 +260,24 @@ let package = Package(
         library(
             "Commands",
             [
-                "Causality", "Essentials", "Hashing", "Objects", "Placement", "RDB", "RESP",
-                "Records",
+                "Causality", "Documents", "Essentials", "Hashing", "Injection", "Objects",
+                "Placement", "RDB", "RESP", "Records",
             ]),
         library("Membership", ["Essentials", "Hashing", "Injection", "Placement"]),
         library("Replication"),
+        library(
+            "Query",
+            [
+                "Documents", "Essentials", "Hashing", "Injection", "Kernels", "Objects",
+                "Placement", "RESP", "Records",
+            ]),
         library("AccessControl", ["Commands", "Essentials", "Membership", "RESP"]),
         library(
             "Following",
-            ["Commands", "Essentials", "HashSlots", "Hashing", "Objects", "RDB", "RESP"]),
+            [
+                "Commands", "Documents", "Essentials", "HashSlots", "Hashing", "Objects", "RDB",
+                "RESP",
+            ]),
         // Layer 3: pure.
         library(
             "ControlPlane",
@@ -274,7 +288,8 @@ let package = Package(
         library(
             "EngineInterface",
             [
-                "AntiEntropy", "Commands", "Essentials", "Injection", "Membership", "PeerProtocol",
+                "AntiEntropy", "Commands", "Essentials", "Injection", "Membership", "Objects",
+                "PeerProtocol",
                 "Placement", "RESP", "Records",
             ]),
         library(
@@ -289,6 +304,12 @@ let package = Package(
             [
                 "Causality", "Commands", "EngineInterface", "Essentials", "Membership", "Objects",
                 "Placement", "RESP", "Records",
+            ]),
+        library(
+            "Search",
+            [
+                "Causality", "Commands", "EngineInterface", "Essentials", "Hashing", "Injection",
+                "Membership", "Objects", "Placement", "Query", "RESP", "Records",
             ]),
         library(
             "Sessions",
@@ -328,7 +349,7 @@ let package = Package(
                 "CCompression", "Commands",
                 "Consensus", "ControlPlane", "Engine", "Essentials", "HashSlots", "Hashing", "Jobs",
                 "Logging", "MartletBuild", "Membership", "Objects", "PeerProtocol", "Placement",
-                "Platform", "RESP", "Records", "ScriptInterface", "Scripting", "Sessions",
+                "Platform", "RESP", "Records", "ScriptInterface", "Scripting", "Search", "Sessions",
                 "Settings", "Storage", "TLS",
             ]),
         library(
@@ -336,7 +357,8 @@ let package = Package(
             [
                 "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
                 "Essentials", "Hashing", "Histories", "Injection", "Jobs", "Membership", "Objects",
-                "PeerProtocol", "Placement", "RESP", "Records", "ScriptInterface", "Sessions",
+                "PeerProtocol", "Placement", "Query", "RESP", "Records", "ScriptInterface",
+                "Search", "Sessions",
             ]
         ).with(release("-enforce-exclusivity=unchecked")),
         shared("MartletClient", ["Essentials", "HashSlots", "RESP", "TLS"]),
@@ -406,6 +428,8 @@ let package = Package(
                 "Essentials", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
                 "RESP", "Records", "Replication", "Sessions", "Simulator",
             ], data: ["Scenarios"]),
+        tests("QueryTests", ["Query", "RESP"]),
+        tests("SearchTests", ["Simulator"]),
         tests(
             "JobsTests",
             ["Commands", "Essentials", "Jobs", "Placement", "RESP", "Records", "Simulator"]),
@@ -461,6 +485,7 @@ let package = Package(
         tests(
             "FuzzTests",
             [
+                "Documents", "Query",
                 "Causality", "Commands", "Consensus", "ControlPlane", "Engine", "Essentials",
                 "Hashing", "Membership", "Objects", "PeerProtocol", "Placement", "RDB",
                 "Following", "RDBSamples", "RESP", "Records",

@@ -55,4 +55,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case trustsOneFence, trustsContestedReceipts, commitsWithoutLocks
     case storesIntentsWithoutLocks, skipsLockConfirmation, readsPassMajorityLocks
     case bypassesSlowDecisions, locksDifferingCopy, acknowledgesMissingIntent
+    case indexesMissMerges, indexesOutliveStreams, backfillsOverStores, queriesOneReplica
+    case comparesOnlyMatches, keepsBestBeforeChecking, indexesIncrementsByValue, indexesLate
+    case replacesDocuments
 }

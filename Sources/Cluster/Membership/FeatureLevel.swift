@@ -58,6 +58,8 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let proposals = fifth
     /// Spans of TTLs, marks of removals and the register of `SET NX`, which merge without a clock.
     public static let lives = fifth
+    /// JSON documents; `Indexes` in the topology, their records, and the messages of queries.
+    public static let documents = fifth
 
     /// The lowest level at which this build can run.
     public static let lowest = initial
@@ -113,6 +115,7 @@ extension TopologyChange {
         case .setBound: .sizeBounds
         case .startFollowing, .stopFollowing: .following
         case .setChangePolicy: .changeStream
+        case .createIndex, .dropIndexes: .documents
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .finalize:
             .initial

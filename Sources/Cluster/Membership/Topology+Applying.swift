@@ -27,7 +27,9 @@ extension Topology {
             next.members[index].description.addresses = addresses
             try checkDescription(next.members[index].description)
         case .flush where isFollowing: throw .following(Self.followingRefusal)
-        case .flush(let stamp): next.flushStamp = max(flushStamp, stamp)
+        case .flush(let stamp):
+            if stamp > flushStamp { next.indexes.drop(indexes.all.map(\.id)) }
+            next.flushStamp = max(flushStamp, stamp)
         case .leave(let id):
             let index = try indexOfMember(id)
             guard members.count > 1 else { throw .lastMemberCannotLeave }
@@ -66,6 +68,8 @@ extension Topology {
         case .startFollowing(let id): try next.startFollowing(id)
         case .stopFollowing(let id): try next.stopFollowing(id)
         case .setChangePolicy(let policy): try next.apply(policy)
+        case .createIndex(let definition): try next.indexes.create(definition)
+        case .dropIndexes(let ids): next.indexes.drop(ids)
         }
         try next.reviewBounds()
         try next.noteModes(since: self)

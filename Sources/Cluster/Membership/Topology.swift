@@ -56,6 +56,7 @@ public struct Topology: Hashable, Sendable {
     var usedFollower: [UInt8]?
     /// Nil until the cluster has had a change policy.
     public internal(set) var changeStream: ChangeStream?
+    public internal(set) var indexes = Indexes()
 
     /// The topology of a new cluster of one.
     ///

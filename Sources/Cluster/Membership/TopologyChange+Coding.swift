@@ -28,6 +28,8 @@ internal import MartletPlacement
 //     21 change policy   policy (see ChangeStream.swift)
 //     23 join at a site  description, site (see Regions+Coding.swift)
 //     24 region          change (see Regions+Coding.swift)
+//     25 create index    definition (see Indexes.swift)
+//     26 drop indexes    count (varint), IDs (4 each, big-endian)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -56,6 +58,8 @@ extension TopologyChange {
         case setChangePolicy = 21
         case joinAtSite = 23
         case region = 24
+        case createIndex = 25
+        case dropIndexes = 26
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -123,6 +127,13 @@ extension TopologyChange {
         case .setChangePolicy(let policy):
             bytes.append(Kind.setChangePolicy.rawValue)
             policy.encode(into: &bytes)
+        case .createIndex(let definition):
+            bytes.append(Kind.createIndex.rawValue)
+            definition.encode(into: &bytes)
+        case .dropIndexes(let ids):
+            bytes.append(Kind.dropIndexes.rawValue)
+            bytes.appendVarint(UInt64(ids.count))
+            for id in ids { bytes.appendBigEndian(id) }
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -188,6 +199,11 @@ extension TopologyChange {
         case .stopFollowing:
             self = .stopFollowing(try reader.readSized(max: Topology.followerSizeMax))
         case .setChangePolicy: self = .setChangePolicy(try ChangeStream.Policy(from: &reader))
+        case .createIndex: self = .createIndex(try IndexDefinition(from: &reader))
+        case .dropIndexes:
+            var ids: [UInt32] = []
+            for _ in 0..<(try reader.readCount()) { ids.append(try reader.readBigEndian()) }
+            self = .dropIndexes(ids)
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

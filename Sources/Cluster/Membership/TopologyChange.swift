@@ -46,6 +46,10 @@ public enum TopologyChange: Hashable, Sendable {
     /// Makes the follower with this ID the only writer, and ends that: see `Topology.follower`.
     case startFollowing([UInt8])
     case stopFollowing([UInt8])
+    /// If an index has that name, nothing changes.
+    case createIndex(IndexDefinition)
+    /// IDs of no index are ignored.
+    case dropIndexes([UInt32])
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
@@ -58,7 +62,7 @@ public enum TopologyChange: Hashable, Sendable {
         case .region: false
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
             .finalize, .setUser, .deleteUsers, .setDatabase, .setBound, .startFollowing,
-            .stopFollowing, .setChangePolicy:
+            .stopFollowing, .setChangePolicy, .createIndex, .dropIndexes:
             false
         }
     }
@@ -66,7 +70,9 @@ public enum TopologyChange: Hashable, Sendable {
     /// Whether it succeeds once the members that are up have adopted it.
     var awaitsReachableMembers: Bool {
         switch self {
-        case .setUser, .deleteUsers, .setChangePolicy, .startFollowing, .stopFollowing: true
+        case .setUser, .deleteUsers, .setChangePolicy, .startFollowing, .stopFollowing,
+            .createIndex, .dropIndexes:
+            true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .region, .setDatabase, .setBound,
             .finalize:
@@ -104,7 +110,8 @@ extension Topology {
         case .setKeyspace(let prefix, _, _, _, _, _), .unsetKeyspace(let prefix):
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
-            .setBound, .startFollowing, .stopFollowing, .setChangePolicy:
+            .setBound, .startFollowing, .stopFollowing, .setChangePolicy, .createIndex,
+            .dropIndexes:
             false
         }
     }
@@ -132,6 +139,8 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
     case keyspaceInvalid(String)
     /// A limit on users would be exceeded.
     case usersInvalid(String)
+    /// A limit on indexes would be exceeded.
+    case indexesInvalid(String)
     /// The number of partitions, or n.
     case shapeInvalid(String)
     /// Of who wants a flush.
@@ -152,7 +161,7 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
         case .memberInvalid(let defect), .keyspaceInvalid(let defect), .shapeInvalid(let defect):
             defect
         case .featureLevel(let reason), .following(let reason): reason
-        case .usersInvalid(let defect): defect
+        case .usersInvalid(let defect), .indexesInvalid(let defect): defect
         case .clockWrong:
             "the clock of the node that was asked is not the members', or the flush has come late: "
                 + "try again"

@@ -12,6 +12,7 @@ internal import MartletEssentials
 //     5 regions          see Regions+Coding.swift
 //     6 follower         its ID (varint size and bytes), empty if there is none
 //     7 change stream    see ChangeStream.swift
+//     8 indexes          see Indexes.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -28,6 +29,7 @@ enum TopologySection: Hashable, Sendable {
     case regions(RegionsSection)
     case follower([UInt8])
     case changeStream(ChangeStream)
+    case indexes(Indexes)
 
     private var tag: UInt8 {
         switch self {
@@ -38,6 +40,7 @@ enum TopologySection: Hashable, Sendable {
         case .regions: 5
         case .follower: 6
         case .changeStream: 7
+        case .indexes: 8
         }
     }
 
@@ -50,6 +53,7 @@ enum TopologySection: Hashable, Sendable {
         case .regions(let section): section.encode(into: &bytes)
         case .follower(let id): bytes.appendSized(id)
         case .changeStream(let stream): stream.encode(into: &bytes)
+        case .indexes(let indexes): indexes.encode(into: &bytes)
         }
     }
 
@@ -67,6 +71,7 @@ enum TopologySection: Hashable, Sendable {
         case 5: self = .regions(try RegionsSection(from: &reader))
         case 6: self = .follower(try reader.readSized(max: Topology.followerSizeMax))
         case 7: self = .changeStream(try ChangeStream(from: &reader))
+        case 8: self = .indexes(try Indexes(from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -103,7 +108,7 @@ extension Topology {
         let changes: [TopologySection] = changeStream.map { [.changeStream($0)] } ?? []
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
             + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds + regionsSection
-            + followerSections + changes
+            + followerSections + changes + (indexes.lastID == 0 ? [] : [.indexes(indexes)])
     }
 
     private var regionsSection: [TopologySection] {
@@ -127,6 +132,7 @@ extension Topology {
                 }
             case .follower(let id): usedFollower = id
             case .changeStream(let stream): changeStream = stream
+            case .indexes(let all): indexes = all
             }
         }
     }

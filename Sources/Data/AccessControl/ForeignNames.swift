@@ -15,7 +15,7 @@ enum ForeignNames {
         memory|malloc-stats migrate module|load module|loadex module|unload pfdebug pfselftest psync
         replconf replicaof script|show slaveof stralgo swapdb sync trimslots vadd vcard vdim vemb
         vgetattr vinfo vismember vlinks vrandmember vrange vrem vsetattr vsim xcfgset xidmprecord
-        xnack @array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk
+        xnack @array @bloom @cms @cuckoo @tdigest @timeseries @topk
         """.split(whereSeparator: \.isWhitespace))
     private static let modulePrefixes = [
         "bf.", "cf.", "cms.", "ft.", "json.", "tdigest.", "topk.", "ts.",

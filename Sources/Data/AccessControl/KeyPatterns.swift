@@ -71,4 +71,9 @@ public struct KeyFilter: Sendable {
     public let globs: [Glob]
 
     public func shows(_ key: [UInt8]) -> Bool { globs.contains { $0.grants(key) } }
+
+    /// Whether one pattern shows every key with the prefix.
+    public func showsAll(withPrefix prefix: [UInt8]) -> Bool {
+        globs.contains { $0.endsWithStar && $0.grants(prefix) }
+    }
 }

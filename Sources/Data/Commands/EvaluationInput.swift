@@ -120,6 +120,12 @@ public struct EvaluationInput: Sendable {
         return stream
     }
 
+    func document() throws(CommandFailure) -> DocumentView? {
+        guard let contents else { return nil }
+        guard case .document(let document) = contents else { throw .wrongType }
+        return document
+    }
+
     /// Rejects a string of `size + added` bytes if that exceeds the limit.
     @inline(__always)
     func checkSize(_ size: Int, adding added: Int = 0) throws(CommandFailure) {

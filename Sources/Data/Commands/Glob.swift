@@ -60,6 +60,15 @@ public struct Glob: Sendable, Equatable {
     /// Whether everything matches.
     public var matchesAll: Bool { parts == [.star] }
 
+    /// Whether it matches every extension of what it matches.
+    public var endsWithStar: Bool { parts.last == .star }
+
+    /// The pattern that matches all keys with this prefix.
+    public static func pattern(forPrefix prefix: [UInt8]) -> [UInt8] {
+        prefix.flatMap { #"*?[\"#.utf8.contains($0) ? [UInt8(ascii: "\\"), $0] : [$0] }
+            + [UInt8(ascii: "*")]
+    }
+
     /// Whether all that matches must contain some given byte.
     public var hasLiteral: Bool { parts.contains { if case .byte = $0 { true } else { false } } }
 

@@ -175,6 +175,9 @@ public enum Invocation: Sendable {
             index += 1
         }
         let name = text(arguments, 0, sizeMax: sizeMax)
+        guard !name.lowercased().hasPrefix("ft."), !name.lowercased().hasPrefix("json.") else {
+            return ErrorLine.defusing("ERR unknown command '\(name)': it is not supported")
+        }
         return "ERR unknown command '\(name)', with args beginning with: \(shown)"
     }
 

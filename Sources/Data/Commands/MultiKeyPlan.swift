@@ -246,7 +246,7 @@ extension Reply {
         case .integer(let count): count > 0
         case .array(let elements): !elements.isEmpty
         case .error, .null, .nullArray, .map, .set, .push, .double, .boolean, .bigNumber,
-            .verbatim, .pairs, .keyed, .decimal:
+            .verbatim, .pairs, .keyed, .decimal, .versioned:
             false
         }
     }

@@ -1,3 +1,4 @@
+internal import MartletDocuments
 internal import MartletEssentials
 internal import MartletHashing
 public import MartletObjects
@@ -42,6 +43,10 @@ public struct KeySummary: Sendable {
                 type = "hash"
                 digest &+= Self.hash([field.name, field.value], field.deadlineMs ?? 0)
             }
+        case .document(let document):
+            type = DocumentValue.typeName
+            let text = JSONText(compact: document.text)
+            digest = Self.hash(text.root, of: text)
         case .stream(let stream):
             type = "stream"
             for entry in stream.entries {
@@ -54,6 +59,19 @@ public struct KeySummary: Sendable {
                 for entry in group.pending {
                     metadata &+= Self.hash([name, entry.consumer], entry.id.ms, entry.id.sequence)
                 }
+            }
+        }
+    }
+
+    /// Independent of the order of members, and of how numbers are written.
+    private static func hash(_ value: Range<Int>, of text: JSONText) -> UInt64 {
+        switch text.kind(of: value) {
+        case .null, .boolean, .string: xxh3(text[value])
+        case .number: hash([], ((text.number(value)?.value ?? 0) + 0).bitPattern)
+        case .array: text.children(of: value).reduce(1) { hash([], $0, hash($1.value, of: text)) }
+        case .object:
+            text.children(of: value).reduce(2) {
+                $0 &+ hash([text[$1.name]], hash($1.value, of: text))
             }
         }
     }

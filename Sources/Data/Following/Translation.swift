@@ -29,6 +29,9 @@ public enum Translation: Sendable, Equatable {
         switch command.name {
         case "ping", "select", "multi", "exec", "replconf", "script": self = .nothing
         case _ where command.onlyDeduplicates: self = .nothing
+        // An index changes no keys, and the source sends the deletions of `DD` by themselves.
+        case _ where command.name.hasPrefix("ft.") && !command.name.hasPrefix("ft.sug"):
+            self = .nothing
         case "publish", "spublish": self = .message
         case "flushall": self = .flush(database: nil)
         case "flushdb": self = .flush(database: command.database)

@@ -1,3 +1,4 @@
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 public import MartletRESP

@@ -1,38 +1,15 @@
 public import MartletCommands
 public import MartletEngineInterface
-public import MartletEssentials
-public import MartletMembership
 public import MartletRESP
-public import MartletRecords
 
-/// The I/O, time and threads that jobs need. The server and the simulator each provide them.
-///
-/// Every callback runs on the host's loop.
-public protocol JobHost: AnyObject {
-    var number: NodeNumber { get }
-    var topology: Topology { get }
-    var rules: ConsistencyRules { get }
-    var now: Now { get }
+/// What jobs need of their node.
+public protocol JobHost: TaskHost {
     /// The setting `value-max`.
     var valueSizeMax: Int { get }
-    /// Whether the topology is known to be current.
-    var isEpochConfirmed: Bool { get }
-    func canReach(_ node: NodeNumber) -> Bool
 
-    func after(ms: UInt64, _ work: @escaping () -> Void)
-    /// Sends a request to another node's `JobBoard`. The reply is nil if none comes in time.
-    func ask(
-        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void)
-    /// Runs a command on the key, like a client's.
-    func run(
-        _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
-        done: @escaping (Reply) -> Void)
-    /// Fills the page with this node's records, on a thread that yields to clients. The result is
-    /// nil if they cannot be read, or are not verified.
+    /// Fills the page with this node's records, on a worker. The result is nil if they cannot be
+    /// read, or are not verified.
     func read(_ page: JobPage, done: @escaping (JobPage?) -> Void)
-    /// Runs `work` on such a thread. The result is nil if too much work waits.
-    func compute<Value: Sendable>(
-        _ work: @escaping @Sendable () -> Value, done: @escaping (Value?) -> Void)
     func startScript(_ source: [UInt8], arguments: [[UInt8]], replyBytesMax: Int)
         throws(CommandFailure) -> any JobScript
 }

@@ -1,5 +1,6 @@
 public import MartletCommands
 internal import MartletEssentials
+internal import MartletObjects
 public import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
@@ -32,7 +33,9 @@ public struct JobSpec: Sendable {
     enum Measure: String, Sendable { case size, ttl, value }
 
     static let topMax = 1000
-    private static let types = ["string", "hash", "set", "zset", "list", "stream"]
+    private static let types = [
+        "string", "hash", "set", "zset", "list", "stream", DocumentValue.typeName,
+    ]
     private static let secondsMax = 1 << 40
     /// The keys that a dry run shows.
     private static let sampleCount = 10
@@ -95,7 +98,7 @@ public struct JobSpec: Sendable {
         switch Keyword(option) {
         case "match" where !isAction: match = try Self.pattern(&rest)
         case "type":
-            type = Self.text(try Self.value(of: "TYPE", &rest)).lowercased()
+            type = Object.typeName(matching: try Self.value(of: "TYPE", &rest))
             guard Self.types.contains(type ?? "") else {
                 throw CommandFailure(
                     "ERR TYPE must be one of \(Self.types.joined(separator: ", "))")

@@ -68,15 +68,11 @@ final class PageRun {
         let own = row.firstIndex(of: host.number) ?? 0
         let reachable = (row[own...].dropFirst() + row[..<own]).filter(host.canReach)
         let others = reachable.filter(local.contains) + reachable.filter { !local.contains($0) }
-        let isLocal = local.count < row.count && quorums.allSatisfy { $0.nodes == local }
         let nodes = others.filter { !service.isSlow($0) } + others.filter(service.isSlow)
-        // Followers apply a log's writes after they are acknowledged. A first primary that has just
-        // returned does not lead yet, so every replica that is not slow is asked too.
-        if host.topology.linearizable.isUsed, !isLocal,
-            let leader = row.first(where: { $0 == host.number || others.contains($0) })
-        {
-            quorums.insert(ScanQuorum(needed: 1, of: [leader]), at: 0)
-            quorums.append(ScanQuorum(needed: 1 + others.count { !service.isSlow($0) }, of: row))
+        if host.topology.linearizable.isUsed {
+            quorums.includeLogs(
+                of: row, local: local, reachable: [host.number] + others,
+                responsiveCount: 1 + others.count { !service.isSlow($0) })
         }
         replicas = ScanReplicas(quorums, asking: nodes, answered: [host.number])
     }
@@ -220,18 +216,5 @@ final class PageRun {
                 }
             }
         }
-    }
-}
-
-extension JobHost {
-    /// Like `ask`, but `done` never runs before this returns.
-    func askLater(
-        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
-    ) {
-        var hasReturned = false
-        ask(node, words, timeoutMs: timeoutMs) { [unowned self] reply in
-            if hasReturned { done(reply) } else { after(ms: 0) { done(reply) } }
-        }
-        hasReturned = true
     }
 }

@@ -92,3 +92,11 @@ extension ReadOutcome {
         return values.reduce(0) { $0 + ($1?.count ?? 0) }
     }
 }
+
+/// Where a scan goes on after a record.
+public enum ScanStep: Sendable {
+    case next
+    /// To the first record at or after this later key.
+    case seek([UInt8])
+    case stop
+}

@@ -16,6 +16,7 @@ public protocol AdminBackend: Sendable {
     /// Asks all members that can be reached.
     func statistics() throws(AdminError) -> StatisticsReport
     func hints() throws(AdminError) -> HintReport
+    func indexes() throws(AdminError) -> [IndexReport]
     func repair(listsPartitions: Bool) throws(AdminError) -> RepairReport
     /// Has replicas compare what they hold now.
     func compareNow(_ order: RepairOrder) throws(AdminError) -> RepairReport

@@ -96,7 +96,7 @@ extension JSON {
             self = .object(members)
         case .null, .nullArray, .simple, .error, .set, .push, .boolean, .bigNumber, .verbatim,
             .pairs,
-            .keyed, .decimal:
+            .keyed, .decimal, .versioned:
             self = .null
         }
     }

@@ -17,6 +17,7 @@ public import MartletSettings
 ///     GET  /v1/statistics `StatisticsReport`
 ///     GET  /v1/ring       `RingReport`
 ///     GET  /v1/hints      `HintReport`
+///     GET  /v1/indexes    `IndexReport`
 ///     GET  /v1/repair     `RepairReport`; with `?partitions` each partition, too
 ///     POST /v1/repair     `RepairOrder`: replicas compare what they hold now
 ///     GET  /v1/keyspaces  `KeyspaceReport`
@@ -90,7 +91,7 @@ public struct AdminRouter: Sendable {
         ("/", ["GET"]), ("/health", ["GET"]), ("/ready", ["GET"]), ("/metrics", ["GET"]),
         ("/v1", ["GET"]), ("/v1/status", ["GET"]), ("/v1/ring", ["GET"]),
         ("/v1/statistics", ["GET"]),
-        ("/v1/hints", ["GET"]), ("/v1/repair", ["GET", "POST"]),
+        ("/v1/hints", ["GET"]), ("/v1/indexes", ["GET"]), ("/v1/repair", ["GET", "POST"]),
         ("/v1/keyspaces", ["GET", "PUT", "DELETE"]),
         ("/v1/transfers", ["GET"]), ("/v1/leave", ["POST"]), ("/v1/weigh", ["POST"]),
         ("/v1/zone", ["POST"]), ("/v1/replace", ["POST"]), ("/v1/plan", ["GET"]),
@@ -171,6 +172,7 @@ public struct AdminRouter: Sendable {
         case "/v1/statistics": return .json(try backend.statistics().json)
         case "/v1/ring": return .json(try backend.ring().json)
         case "/v1/hints": return .json(try backend.hints().json)
+        case "/v1/indexes": return .json(["indexes": .array(try backend.indexes().map(\.json))])
         case "/v1/repair":
             let report =
                 method == "POST"

@@ -121,6 +121,7 @@ public struct StatusReport: Sendable {
     /// How many there are.
     public var keyspaces: Int
     public var bounds: [BoundReport] = []
+    public var indexes: [IndexReport] = []
     /// Whether partitions go to other members.
     public var isMoving: Bool
     public var featureLevel: Int
@@ -200,7 +201,8 @@ public struct StatusReport: Sendable {
     ///                   "witness", "fitness"}],
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
     ///      "waits": [`WaitReport`], "load": …, "logs": `LogsReport` or null,
-    ///      "bounds": [`BoundReport`], "regions": `RegionReport` or null}
+    ///      "bounds": [`BoundReport`], "indexes": [`IndexReport`],
+    ///      "regions": `RegionReport` or null}
     ///
     /// `share` is the member's part of all vnodes, from 0 to 1. `vnodes_wanted` is another number
     /// than `vnodes` while partitions move. `liveness` is `alive`, `suspect` or `dead`; of `views`,
@@ -269,7 +271,7 @@ public struct StatusReport: Sendable {
             "views": .array(views.map(\.json)),
             "waits": .array(waits.map(\.json)),
             "load": load.json,
-            "bounds": .array(bounds.map(\.json)),
+            "bounds": .array(bounds.map(\.json)), "indexes": .array(indexes.map(\.json)),
             "logs": logs?.json ?? nil,
             "regions": regions?.json ?? nil,
         ]

@@ -35,7 +35,7 @@ extension RocksDBHandles {
         defer { unsafe rocksdb_pinnableslice_destroy(slice) }
         if mayBlock ? martlet_point_read_end() : martlet_nowait_end() {
             unsafe rocksdb_free(status)
-            return mayBlock ? try seek(key, in: family) : .notInMemory
+            return mayBlock ? try unsafe seek(key, in: family, snapshot) : .notInMemory
         }
         if let status = unsafe RocksDBStatus(taking: status) {
             if status.kind == .incomplete, !mayBlock { return .notInMemory }
@@ -51,8 +51,11 @@ extension RocksDBHandles {
         return .found(unsafe [UInt8](UnsafeRawBufferPointer(start: start, count: count)))
     }
 
-    private func seek(_ key: [UInt8], in family: Family) throws(StorageError) -> ReadResult {
-        let iterator = RocksDBIterator(self, family, from: key, to: key + [0])
+    private func seek(_ key: [UInt8], in family: Family, _ snapshot: OpaquePointer?)
+        throws(StorageError) -> ReadResult
+    {
+        let iterator = unsafe RocksDBIterator(
+            self, family, from: key, to: key + [0], snapshot: snapshot)
         try iterator.checkStatus()
         guard iterator.isValid else { return .absent }
         return iterator.withEntry { _, value in

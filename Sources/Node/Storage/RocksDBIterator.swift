@@ -15,7 +15,9 @@ internal import MartletRecords
     /// RocksDB keeps a pointer to the bound's bytes, not a copy.
     private let bound: UnsafeMutableRawBufferPointer
 
-    private var failure: RocksDBStatus?
+    private let fillsCache: Bool
+
+    private var failure: StorageError?
 
     /// What RocksDB calls `kMemtableTier`: nothing that was flushed.
     private static let memtableTier: CInt = 3
@@ -27,14 +29,22 @@ internal import MartletRecords
         _ handles: RocksDBHandles, _ family: Family, from start: [UInt8], to end: [UInt8]?,
         inMemoryOnly: Bool = false
     ) {
+        unsafe self.init(
+            handles, family, from: start, to: end, inMemoryOnly: inMemoryOnly, snapshot: nil)
+    }
+
+    /// - Parameter fillsCache: most scans read everything once, and would evict what requests need.
+    init(
+        _ handles: RocksDBHandles, _ family: Family, from start: [UInt8], to end: [UInt8]?,
+        inMemoryOnly: Bool = false, fillsCache: Bool = false, snapshot: OpaquePointer?
+    ) {
         RocksDBHandles.stopCounting()
         let options: OpaquePointer = unsafe rocksdb_readoptions_create()
         // Checksums are verified by default; set here because scans must detect corruption.
         unsafe rocksdb_readoptions_set_verify_checksums(options, 1)
         if inMemoryOnly { unsafe rocksdb_readoptions_set_read_tier(options, Self.memtableTier) }
-        // A scan reads everything once and would evict what requests need. Point reads rely on
-        // this too: see `martlet_point_read_end`.
-        unsafe rocksdb_readoptions_set_fill_cache(options, 0)
+        unsafe rocksdb_readoptions_set_fill_cache(options, fillsCache ? 1 : 0)
+        if unsafe snapshot != nil { unsafe rocksdb_readoptions_set_snapshot(options, snapshot) }
         // Files that only this iterator kept alive are deleted by a background thread.
         unsafe rocksdb_readoptions_set_background_purge_on_iterator_cleanup(options, 1)
         let bound = UnsafeMutableRawBufferPointer.allocate(byteCount: end?.count ?? 0, alignment: 1)
@@ -43,16 +53,29 @@ internal import MartletRecords
             unsafe rocksdb_readoptions_set_iterate_upper_bound(
                 options, bound.baseAddress?.assumingMemoryBound(to: CChar.self), bound.count)
         }
-        martlet_watch_begin()
+        Self.beginWatch(fillsCache: fillsCache)
         unsafe iterator = rocksdb_create_iterator_cf(
             handles.database, options, handles.pointer(family))
         unsafe self.options = options
         unsafe self.bound = bound
+        self.fillsCache = fillsCache
         unsafe start.withUnsafeBytes { start in
             unsafe rocksdb_iter_seek(
                 iterator, start.baseAddress?.assumingMemoryBound(to: CChar.self), start.count)
         }
-        failure = unsafe RocksDBStatus(taking: martlet_watch_end())
+        endWatch()
+    }
+
+    /// A point read must not find a large dropped block in the cache: see files.h.
+    private static func beginWatch(fillsCache: Bool) {
+        martlet_watch_begin()
+        if fillsCache { martlet_point_read_begin() }
+    }
+
+    private mutating func endWatch() {
+        failure = unsafe RocksDBStatus(taking: martlet_watch_end())?.error
+        guard fillsCache, martlet_point_read_end() else { return }
+        failure = .io(reason: "a dropped block has not been rewritten yet")
     }
 
     deinit {
@@ -64,25 +87,25 @@ internal import MartletRecords
     var isValid: Bool { unsafe failure == nil && rocksdb_iter_valid(iterator) != 0 }
 
     mutating func next() {
-        martlet_watch_begin()
+        Self.beginWatch(fillsCache: fillsCache)
         unsafe rocksdb_iter_next(iterator)
-        failure = unsafe RocksDBStatus(taking: martlet_watch_end())
+        endWatch()
     }
 
     mutating func seek(_ key: [UInt8]) {
-        martlet_watch_begin()
+        Self.beginWatch(fillsCache: fillsCache)
         unsafe key.withUnsafeBytes { [iterator = unsafe iterator] key in
             unsafe rocksdb_iter_seek(
                 iterator, key.baseAddress?.assumingMemoryBound(to: CChar.self), key.count)
         }
-        failure = unsafe RocksDBStatus(taking: martlet_watch_end())
+        endWatch()
     }
 
     /// Throws what made the iterator stop, if it was not the end.
     func checkStatus() throws(StorageError) {
         var status: StatusPointer = nil
         unsafe rocksdb_iter_get_error(iterator, &status)
-        if let status = unsafe RocksDBStatus(taking: status) ?? failure { throw status.error }
+        if let error = unsafe RocksDBStatus(taking: status)?.error ?? failure { throw error }
     }
 
     /// The bytes of the current entry, valid until `next`.

@@ -33,4 +33,31 @@ public final class RocksDBSnapshot: @unchecked Sendable {
             throw error
         }
     }
+
+    /// Visits the records of `start..<end` in order.
+    public func scan(
+        _ family: Family, from start: [UInt8], to end: [UInt8], fillsCache: Bool,
+        visit: (_ key: Span<UInt8>, _ value: Span<UInt8>) -> ScanStep
+    ) throws(StorageError) {
+        storage.checkOpen()
+        guard start.lexicographicallyPrecedes(end) else { return }
+        var iterator = unsafe RocksDBIterator(
+            storage.handles, family, from: start, to: end, fillsCache: fillsCache, snapshot: pointer
+        )
+        var cpu = CPUYield()
+        while iterator.isValid {
+            cpu.step()
+            switch iterator.withEntry(visit) {
+            case .next: iterator.next()
+            case .seek(let key): iterator.seek(key)
+            case .stop: return
+            }
+        }
+        do throws(StorageError) {
+            try iterator.checkStatus()
+        } catch {
+            storage.suspectTable(of: error.reason)
+            throw error
+        }
+    }
 }

@@ -92,7 +92,7 @@ struct SlotMap: Sendable {
         case .bulk(let bytes): String(decoding: bytes, as: UTF8.self)
         case .simple(let text): text
         case .error?, .integer?, .null?, .nullArray?, .array?, .map?, .set?, .push?, .double?,
-            .boolean?, .bigNumber?, .verbatim?, .pairs?, .keyed?, .decimal?, nil:
+            .boolean?, .bigNumber?, .verbatim?, .pairs?, .keyed?, .decimal?, .versioned?, nil:
             ""
         }
     }
@@ -104,7 +104,7 @@ struct SlotMap: Sendable {
         case .map(let pairs): items = pairs
         case .array(let pairs): items = pairs
         case .simple, .error, .integer, .bulk, .null, .nullArray, .set, .push, .double, .boolean,
-            .bigNumber, .verbatim, .pairs, .keyed, .decimal:
+            .bigNumber, .verbatim, .pairs, .keyed, .decimal, .versioned:
             return nil
         }
         for index in stride(from: 0, to: items.count - 1, by: 2) where text(items[index]) == name {

@@ -30,7 +30,8 @@ struct CollectionParts {
     /// Whether a stream has entries with a repeated ID, which `XADD` cannot write.
     private var dropsEntries = false
 
-    /// Nil if the value is a string, or if it or one of its elements is too large for the cluster.
+    /// Nil for a string or a document, or if the value or one of its elements is too large for the
+    /// cluster.
     ///
     /// - Parameter shiftsFieldExpiry: see `DeferredExpiry`.
     init?(
@@ -39,6 +40,7 @@ struct CollectionParts {
     ) async throws {
         guard let last = value.last else { return nil }
         if case .string = last { return nil }
+        if case .document = last { return nil }
         (self.value, self.last, self.key) = (value, last, key)
         (self.deadlineMs, self.shiftsFieldExpiry) = (deadlineMs, shiftsFieldExpiry)
         partSizeMax = min(Self.partSizeMax, limits.commandSizeMax / 2)
@@ -161,7 +163,7 @@ struct CollectionParts {
 
     private func commands(adding part: Value) -> [Words] {
         switch part {
-        case .string: return []
+        case .string, .document: return []
         case .list(let elements): return commands("RPUSH", elements.lazy.map { [$0] })
         case .set(let members): return commands("SADD", members.lazy.map { [$0] })
         case .sortedSet(let members):

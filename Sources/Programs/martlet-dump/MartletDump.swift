@@ -111,6 +111,7 @@ extension DumpedKey {
         case .sortedSet: "zset"
         case .list: "list"
         case .stream: "stream"
+        case .document: DocumentValue.typeName
         }
     }
 
@@ -127,6 +128,7 @@ extension DumpedKey {
                         "deadline_ms": $0.deadlineMs.map(JSON.exact) ?? .null,
                     ]
                 })
+        case .document(let document): Self.json([document.text])
         case .stream(let stream):
             .array(
                 stream.entries.map { ["id": .string("\($0.id)"), "fields": Self.json($0.fields)] })

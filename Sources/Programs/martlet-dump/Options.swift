@@ -28,8 +28,8 @@ struct Options {
 
         'import' also reads the RDB and AOF files of Redis 2 to 8 and Valkey 9. For a multi-part
         AOF, FILE is its directory or manifest. Whatever Martlet cannot hold, such as arrays and
-        module types, is named and counted. An AOF replaces every key that it names, and is always
-        replayed from its start.
+        module types other than JSON, is named and counted. An AOF replaces every key that it
+        names, and is always replayed from its start.
 
         A large collection is moved in parts, through a temporary file in TMPDIR (default
         /var/tmp), and 'list' prints a line per part. If it is written to during its export, it is

@@ -42,6 +42,7 @@ struct ServerLimits {
     /// Whether the cluster stores a value of this size.
     func fits(_ value: Value) -> Bool {
         if case .string(let bytes) = value { return bytes.count <= valueSizeMax }
+        if case .document = value { return value.storedSize <= valueSizeMax }
         return value.storedSize <= collectionSizeMax
     }
 

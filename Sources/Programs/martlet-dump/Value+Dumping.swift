@@ -25,6 +25,8 @@ extension Value {
         case .sortedSet(let members): members.reduce(0) { $0 + $1.member.count }
         case .stream(let stream):
             stream.entries.reduce(0) { $1.fields.reduce($0) { $0 + $1.count } }
+        case .document(let document):
+            document.members.reduce(document.root.count) { $0 + $1.name.count + $1.value.count }
         }
     }
 
@@ -36,6 +38,7 @@ extension Value {
         case .set(let elements), .list(let elements): elements.count
         case .sortedSet(let members): members.count
         case .stream(let stream): stream.distinctEntries.count
+        case .document(let document): document.members.count
         }
     }
 
@@ -47,6 +50,7 @@ extension Value {
         case .list: "LLEN"
         case .sortedSet: "ZCARD"
         case .stream: "XLEN"
+        case .document: "JSON.OBJLEN"
         }
     }
 

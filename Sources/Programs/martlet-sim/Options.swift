@@ -63,6 +63,7 @@ struct Options: Sendable, Equatable {
           --linearizable    only use linearizable keys under faults, and check that the
                             histories are strictly serializable
           --queries         only run cluster-wide jobs under faults, and check their results
+          --indexes         only run queries of secondary indexes under faults, and check them
           --atomicity       only run transactions on strict keys under faults
           --regions         give every run two or three regions, and a WAN between them
           --long            make every run long: up to nine nodes, and many kinds of clients at once

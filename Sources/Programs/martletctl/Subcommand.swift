@@ -18,7 +18,8 @@ struct Subcommand: Sendable {
 
     /// In the order of the help.
     static let all: [Subcommand] = [
-        status, ring, hints, repair, explain, keys, keyspace, plan, commit, pause, resume, abort,
+        status, ring, hints, repair, explain, keys, keyspace, indexes, plan, commit, pause, resume,
+        abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
         region,
         backup, restore, upgrade, autoscale, balance, config, metrics, placement, tls, version,
@@ -34,7 +35,7 @@ struct Subcommand: Sendable {
         case "keys": words.first == "hot" || words.first == "jobs"
         case "region": words.first == "list"
         case "upgrade": words.first == "status"
-        case "status", "ring", "hints", "explain", "plan", "transfers", "metrics": true
+        case "status", "ring", "hints", "explain", "plan", "transfers", "metrics", "indexes": true
         default: false
         }
     }

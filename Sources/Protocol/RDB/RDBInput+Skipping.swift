@@ -30,9 +30,10 @@ extension RDBInput {
     }
 
     /// Skips what a module has saved, and returns the name of its data type.
-    mutating func skipModuleValue() throws -> String {
-        // Nine characters of six bits, then ten bits of version.
-        let id = try readLength()
+    ///
+    /// - Parameter id: nine characters of six bits, then ten bits of version. Nil reads it.
+    mutating func skipModuleValue(id: UInt64? = nil) throws -> String {
+        let id = try id ?? readLength()
         let alphabet = Array(
             "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_".utf8)
         let name = (0..<9).map { (index: Int) in alphabet[Int(id >> (58 - 6 * index) & 63)] }
@@ -49,7 +50,7 @@ extension RDBInput {
     }
 
     /// Tagged fields: integers, a float, a double or a string, up to the tag 0.
-    private mutating func skipModuleFields() throws {
+    mutating func skipModuleFields() throws {
         while true {
             switch try readLength() {
             case 0: return

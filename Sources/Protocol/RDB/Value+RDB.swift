@@ -21,6 +21,7 @@ extension Value {
             version.isValkey ? .expiringHashByVendor : .expiringHash
         case .hash: .hash
         case .stream: version.number < RDBVersion.redis7.number ? .stream1 : .stream2
+        case .document: .module
         }
     }
 }
@@ -53,7 +54,7 @@ extension [UInt8] {
         listpacks: ListpackFormat = .old
     ) {
         let earliestMs = Swift.min(outline.earliestFieldExpiryMs ?? 0, Self.redisFieldDeadlineMsMax)
-        if index == 0, type != .string {
+        if index == 0, type != .string, type != .module {
             if type == .expiringHash { appendLittleEndian(earliestMs) }
             appendRDB(length: UInt64(outline.count))
         }
@@ -68,6 +69,7 @@ extension [UInt8] {
                 appendLittleEndian(member.score.bitPattern)
             }
         case .hash(let fields): appendRDB(fields, as: type, earliestMs: earliestMs)
+        case .document(let document): appendRDB(document)
         case .stream(let stream):
             appendRDB(stream.entries, listpacks)
             if index == outline.partCount - 1 { appendRDB(endOf: stream, outline, as: type) }

@@ -8,7 +8,7 @@ public enum RDBContents: Sendable, Equatable {
     /// A collection without elements, which old releases of Redis could save.
     case empty
     case tooLarge
-    /// The text names the type, such as "array" or "module type ReJSON-RL".
+    /// The text names the type, such as "array" or "module type MBbloom--".
     case unsupported(String)
 }
 
@@ -52,7 +52,7 @@ struct ValueDecoder {
         case .array:
             try input.skipArray()
             return .unsupported("array")
-        case .module: return .unsupported("module type \(try input.skipModuleValue())")
+        case .module: return try input.readModuleValue(within: &budget)
         }
         return budget.isExceeded ? .tooLarge : try takeHeld().map(RDBContents.value) ?? .empty
     }

@@ -30,6 +30,8 @@ public enum Reply: Sendable, Equatable {
     case keyed([Reply])
     /// A double that is already formatted.
     case decimal(String)
+    /// Two replies: the one for RESP2, and the one for RESP3.
+    case versioned([Reply])
 
     public static let ok = Reply.simple("OK")
 

@@ -36,7 +36,8 @@ public struct ReplyEncoder: Sendable {
 
     /// For a reply that another node passes on to a client of either version: RESP3, except where
     /// that would lose information. A null array is `*-1`, pairs are `&count items`, keyed items
-    /// are `^count items`, and a decimal is `.text`. `ReplyParser.betweenNodes` reads it.
+    /// are `^count items`, a decimal is `.text`, and a versioned reply (from feature level 5) is
+    /// `?2 items`. `ReplyParser.betweenNodes` reads it.
     public static var betweenNodes: ReplyEncoder {
         var encoder = ReplyEncoder(version: .three)
         encoder.isBetweenNodes = true
@@ -52,7 +53,7 @@ public struct ReplyEncoder: Sendable {
         case .bulk(let content): Self.appendBulk(content, into: &bytes)
         case .array(let items): encode("*", items, perEntry: 1, into: &bytes)
         case .null, .nullArray, .map, .set, .push, .double, .boolean, .bigNumber, .verbatim,
-            .pairs, .keyed, .decimal:
+            .pairs, .keyed, .decimal, .versioned:
             encodeRare(reply, into: &bytes)
         }
     }
@@ -87,6 +88,8 @@ public struct ReplyEncoder: Sendable {
             guard isThree else { return encode(nesting: items, into: &bytes) }
             encode(isBetweenNodes ? "^" : "%", items, perEntry: 2, into: &bytes)
         case .decimal(let text): appendScalar(isBetweenNodes ? "." : ",", text, into: &bytes)
+        case .versioned(let both) where isBetweenNodes: encode("?", both, perEntry: 1, into: &bytes)
+        case .versioned(let both): encode(both[isThree ? 1 : 0], into: &bytes)
         case .simple, .error, .integer, .bulk, .array:
             invariant(false, "a common reply is encoded above")
         }

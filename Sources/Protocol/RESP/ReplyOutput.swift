@@ -49,7 +49,7 @@ extension ReplyEncoder {
             Self.appendNumber("*", Int64(items.count), into: &output.open)
             for item in items { encode(item, into: &output) }
         case .simple, .error, .integer, .bulk, .null, .nullArray, .array, .map, .set, .push,
-            .double, .boolean, .bigNumber, .verbatim, .pairs, .keyed, .decimal:
+            .double, .boolean, .bigNumber, .verbatim, .pairs, .keyed, .decimal, .versioned:
             encode(reply, into: &output.open)
         }
     }
@@ -61,7 +61,7 @@ extension Reply {
         case .bulk(let content): content.count >= ReplyOutput.sharedSizeMin
         case .array(let items): items.contains(where: \.isLarge)
         case .simple, .error, .integer, .null, .nullArray, .map, .set, .push, .double, .boolean,
-            .bigNumber, .verbatim, .pairs, .keyed, .decimal:
+            .bigNumber, .verbatim, .pairs, .keyed, .decimal, .versioned:
             false
         }
     }
@@ -73,7 +73,7 @@ extension Reply {
         case .simple(let text), .error(let text), .bigNumber(let text), .decimal(let text):
             Self.overhead + text.utf8.count
         case .array(let items), .map(let items), .set(let items), .push(let items),
-            .pairs(let items), .keyed(let items):
+            .pairs(let items), .keyed(let items), .versioned(let items):
             items.reduce(Self.overhead) { $0 + $1.memorySize }
         case .integer, .null, .nullArray, .double, .boolean: Self.overhead
         }
@@ -84,7 +84,7 @@ extension Reply {
         switch self {
         case .bulk(let content), .verbatim(let content): (content.count, 0)
         case .array(let items), .map(let items), .set(let items), .push(let items),
-            .pairs(let items), .keyed(let items):
+            .pairs(let items), .keyed(let items), .versioned(let items):
             items.reduce(into: (bytes: 0, values: items.count)) { total, item in
                 let extent = item.extent
                 total.bytes += extent.bytes

@@ -27,7 +27,7 @@ public struct ReplyParser: Sendable {
         case failed(String)
     }
 
-    private enum Aggregate { case array, map, set, push, attribute, pairs, keyed }
+    private enum Aggregate { case array, map, set, push, attribute, pairs, keyed, versioned }
 
     /// An array whose items are still coming.
     private struct Open {
@@ -60,7 +60,10 @@ public struct ReplyParser: Sendable {
 
     /// Also reads the types that only `ReplyEncoder.betweenNodes` writes.
     public static var betweenNodes: ReplyParser {
-        var parser = ReplyParser()
+        var limits = ReplyLimits()
+        // `JSON.RESP` nests as deeply as its document.
+        limits.depthMax = 192
+        var parser = ReplyParser(limits: limits)
         parser.isBetweenNodes = true
         return parser
     }
@@ -135,6 +138,7 @@ public struct ReplyParser: Sendable {
         case .push: .push(open.items)
         case .pairs: .pairs(open.items)
         case .keyed: .keyed(open.items)
+        case .versioned: open.items.count == 2 ? .versioned(open.items) : .array(open.items)
         case .attribute: nil
         }
     }
@@ -167,6 +171,7 @@ public struct ReplyParser: Sendable {
         case UInt8(ascii: "|"): return openAggregate(.attribute, line)
         case UInt8(ascii: "&") where isBetweenNodes: return openAggregate(.pairs, line)
         case UInt8(ascii: "^") where isBetweenNodes: return openAggregate(.keyed, line)
+        case UInt8(ascii: "?") where isBetweenNodes: return openAggregate(.versioned, line)
         case UInt8(ascii: ".") where isBetweenNodes: return .value(.decimal(text(line)))
         default: return readScalar(mark, line)
         }

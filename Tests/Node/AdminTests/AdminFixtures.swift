@@ -188,6 +188,18 @@ final class FixedBackend: AdminBackend {
         return try transfers()
     }
 
+    func indexes() throws(AdminError) -> [IndexReport] {
+        try check()
+        let definition = IndexDefinition(
+            token: 1, name: Array("books".utf8), isJSON: true, prefixes: [Array("book:".utf8)],
+            arguments: [])
+        return [
+            IndexReport(
+                definition, fields: [(Array("year".utf8), "NUMERIC")], partitions: (64, 16),
+                queries: (5, 1))
+        ]
+    }
+
     func hints() throws(AdminError) -> HintReport {
         try check()
         let target = HintReport.Target(

@@ -110,7 +110,7 @@ extension ProcessTests {
             case .integer(let value): "integer \(value)"
             case .bulk: "bulk"
             case .null, .nullArray: "null"
-            case .array, .pairs, .keyed: "array"
+            case .array, .pairs, .keyed, .versioned: "array"
             case .map: "map"
             case .set: "set"
             case .push: "push"

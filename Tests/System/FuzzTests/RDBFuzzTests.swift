@@ -1,3 +1,4 @@
+import MartletDocuments
 import MartletObjects
 import MartletRDB
 import Testing
@@ -7,7 +8,13 @@ import Testing
 /// Mutated `DUMP` payloads and RDB files, with valid checksums so that the mutations are parsed.
 @Suite struct RDBFuzzTests {
     private static let sizeMax = 300
-    private static let bodies = RDBSamples.values.map(\.body) + RDBSamples.unsupported.map(\.body)
+    private static let bodies =
+        RDBSamples.values.map(\.body) + RDBSamples.unsupported.map(\.body)
+        + [
+            Array(
+                DumpPayload.encode(.document(DocumentValue(root: Array("[1,{\"a\":2}]".utf8))))
+                    .dropLast(10))
+        ]
 
     /// Whether the model can take `value`, and it keeps to the size limit.
     private func isValid(_ value: Value) -> Bool {
@@ -26,6 +33,8 @@ import Testing
             stream.entries.map(\.id) == stream.entries.map(\.id).sorted()
                 && stream.entries.allSatisfy { $0.fields.count.isMultiple(of: 2) }
                 && stream.entries.flatMap(\.fields).joined().count <= Self.sizeMax
+        case .document(let document):
+            (try? JSONText(parsing: document.text))?.bytes == document.text
         }
     }
 

@@ -34,10 +34,10 @@ import Testing
         for file in Repository.sources where allowed.contains(file.target) && !file.isSanitizerLock
         {
             // The safe function over xxHash is all that a pure target sees of C.
-            let isWrapper = file.target == "Hashing"
+            let wrapped = ["Hashing": "CXXHash", "Kernels": "CStemmer"][file.target]
             let mayLock = file.target == "Injection" || file.path.hasSuffix("Pages/Locked.swift")
             for (module, line) in file.imports
-            where !allowed.contains(module) && !(isWrapper && module == "CXXHash")
+            where !allowed.contains(module) && module != wrapped
                 && !(mayLock && module == "Synchronization")
             {
                 Issue.record("\(file.path):\(line) imports \(module)")
@@ -51,7 +51,7 @@ import Testing
             "CRocksDBEvents": ["Storage"], "CUV": ["Platform"],
             "CCrypto": ["Platform"], "CLua": ["Scripting"], "CCurl": ["BackupStore"],
             "CXXHash": ["Hashing"], "CMicroHTTPD": ["Admin"], "CZlib": ["martlet-dump"],
-            "CCompression": ["Server"],
+            "CCompression": ["Server"], "CStemmer": ["Kernels"],
         ]
         for file in Repository.sources {
             for (module, line) in file.imports where isSystemLibrary(module) {

@@ -9,9 +9,11 @@ import Testing
     private static let files = Repository.sources.filter {
         pure.contains($0.target) || $0.path.hasPrefix("Sources/Client/MartletClient/Core/")
     }.filter { !$0.isSanitizerLock }
-    /// Hashing wraps C, in the one place where pure code needs it. MartletBuild has an attribute
-    /// that keeps the commit out of other modules' code.
-    private static let safe = files.filter { !["Hashing", "MartletBuild"].contains($0.target) }
+    /// Hashing and Kernels wrap the C and the vector loads that pure code needs. MartletBuild has
+    /// an attribute that keeps the commit out of other modules' code.
+    private static let safe = files.filter {
+        !["Hashing", "Kernels", "MartletBuild"].contains($0.target)
+    }
 
     @Test func `pure targets have no unsafe code`() {
         let words = /\bunsafe\b|\bUnsafe\w+/

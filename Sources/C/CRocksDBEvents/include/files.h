@@ -31,8 +31,9 @@ char *martlet_watch_end(void);
 // Call before a point read that may block.
 void martlet_point_read_begin(void);
 
-// Whether the read met a large dropped block. If so, ignore its result and use an iterator. No
-// iterator may fill the block cache, or a point read could find such a block there.
+// Whether the read met a large dropped block. If so, ignore its result and use an iterator that
+// does not fill the block cache. One that does must count as a point read, or a point read could
+// find such a block there.
 bool martlet_point_read_end(void);
 
 // Until `martlet_nowait_end`, this thread reads SST files only from the page cache, and opens none.

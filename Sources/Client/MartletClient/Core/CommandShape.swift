@@ -12,6 +12,7 @@ enum CommandShape {
         "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest", "publish", "spublish",
         "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
         "script", "dkeys", "dchanges", "waitaof", "save", "bgsave", "sentinel", "dapply", "dfollow",
+        "ft.create", "ft.search", "ft.info", "ft._list", "ft.dropindex",
     ]
 
     private static let scripts: Set<Keyword> = [
@@ -25,7 +26,7 @@ enum CommandShape {
         switch keyword {
         // The key follows an operation, a subcommand or the number of keys.
         case "bitop", "object", "pfdebug", "lmpop", "sintercard", "zdiff", "zinter", "zintercard",
-            "zmpop", "zunion", "xgroup", "xinfo", "msetex":
+            "zmpop", "zunion", "xgroup", "xinfo", "msetex", "json.debug":
             return words.count > 2 ? words[2] : nil
         case "blmpop", "bzmpop": return words.count > 3 ? words[3] : nil
         case "xread", "xreadgroup": return streamRead(words).key
@@ -53,6 +54,7 @@ enum CommandShape {
         "rpoplpush", "sdiff", "sdiffstore", "sinter", "sintercard", "sinterstore", "smove", "sort",
         "sort_ro", "sunion", "sunionstore", "zdiff", "zdiffstore", "zinter", "zintercard",
         "zinterstore", "zmpop", "zrangestore", "zunion", "zunionstore", "xread", "xreadgroup",
+        "json.mget", "json.mset",
         "msetex",
     ]
 
@@ -77,6 +79,7 @@ enum CommandShape {
         "srandmember", "sscan", "zdiff", "zinter", "zmpop", "zpopmax", "zpopmin", "zrandmember",
         "zrange", "zrangebylex", "zrangebyscore", "zrevrange", "zrevrangebylex", "zscan",
         "xautoclaim", "xclaim", "xinfo", "xrange", "xread", "xreadgroup", "xrevrange",
+        "json.get", "json.resp", "json.objkeys", "json.arrpop", "ft.search",
     ]
 
     /// How many stored values the reply can hold. A collection counts as one value.
@@ -84,7 +87,7 @@ enum CommandShape {
         guard let name = words.first else { return 0 }
         let keyword = Keyword(name)
         switch keyword {
-        case "mget", "sunion": return words.count - 1
+        case "mget", "sunion", "json.mget": return words.count - 1
         case "zunion":
             let keyCount = words.dropFirst().first.flatMap { Int(storedBytes: $0) } ?? 0
             return max(0, min(keyCount, words.count - 2))

@@ -74,7 +74,7 @@ struct SlotTable: Sendable, Equatable {
             return Endpoint(host: host.isEmpty || host == "?" ? asked.host : host, port: port)
         case .null: return Endpoint(host: asked.host, port: port)
         case .simple, .error, .integer, .bulk, .nullArray, .array, .map, .set, .push, .double,
-            .boolean, .bigNumber, .verbatim, .pairs, .keyed, .decimal:
+            .boolean, .bigNumber, .verbatim, .pairs, .keyed, .decimal, .versioned:
             return nil
         }
     }

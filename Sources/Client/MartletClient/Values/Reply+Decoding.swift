@@ -13,7 +13,7 @@ extension MartletRESP.Reply {
             }
             return value
         case .simple, .error, .integer, .array, .map, .set, .push, .double, .boolean, .bigNumber,
-            .verbatim, .pairs, .keyed, .decimal:
+            .verbatim, .pairs, .keyed, .decimal, .versioned:
             throw unexpected("no value")
         }
     }

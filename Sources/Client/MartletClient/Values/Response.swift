@@ -23,7 +23,8 @@ public enum Response: Sendable, Hashable {
         case .bulk(let bytes), .verbatim(let bytes): self = .bytes(bytes)
         case .simple(let text), .bigNumber(let text), .decimal(let text):
             self = .bytes(Array(text.utf8))
-        case .array(let items), .set(let items), .push(let items), .pairs(let items):
+        case .array(let items), .set(let items), .push(let items), .pairs(let items),
+            .versioned(let items):
             self = .array(items.map(Response.init))
         case .map(let items), .keyed(let items): self = .map(items.map(Response.init))
         case .error(let text): self = .error(ClientError(node: text, isRead: false))

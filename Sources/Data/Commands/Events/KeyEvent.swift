@@ -33,7 +33,7 @@ public struct KeyEvent: Sendable, Equatable {
             command.flatMap { ofPart(of: $0, isDeletion: isDeletion) }.map { [$0] }
             ?? ofCollection(operation, mutation)
             ?? ofValue(operation.name, mutation, exists: exists)
-        let collections: KeyEventClasses = [.list, .set, .hash, .sortedSet]
+        let collections: KeyEventClasses = [.list, .set, .hash, .sortedSet, .module]
         if existed, !exists, let last = events.last, collections.contains(last.eventClass) {
             events.append(deleted)
         }
@@ -95,6 +95,9 @@ public struct KeyEvent: Sendable, Equatable {
         case "xadd", "xtrim", "xdel", "xsetid": [KeyEvent(name, .stream)]
         case "martlet.deliver", "xack", "xclaim", "xautoclaim", "xdelex", "xackdel":
             ofGroup(mutation)
+        case "martlet.json": [KeyEvent("json.mset", .module)]
+        case "json.forget": [KeyEvent("json.del", .module)]
+        case _ where name.hasPrefix("json."): [KeyEvent(name, .module)]
         case _ where name.hasPrefix("xgroup|"):
             [KeyEvent("xgroup-" + name.dropFirst("xgroup|".count), .stream)]
         default: nil

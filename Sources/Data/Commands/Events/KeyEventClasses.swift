@@ -14,11 +14,13 @@ public struct KeyEventClasses: OptionSet, Sendable {
     public static let expired = Self(rawValue: 1 << 6)
     public static let evicted = Self(rawValue: 1 << 7)
     public static let stream = Self(rawValue: 1 << 8)
+    /// Redis' class for the types of modules, which documents are there.
+    public static let module = Self(rawValue: 1 << 9)
     public static let new = Self(rawValue: 1 << 10)
     public static let keyspaceChannel = Self(rawValue: 1 << 11)
     public static let keyeventChannel = Self(rawValue: 1 << 12)
 
-    /// By bit. No event has the classes `d` and `m`.
+    /// By bit. No event has the class `m`.
     private static let letters = Array("g$lshzxetdnKEm")
     /// What `A` stands for: the letters up to `d`.
     private static let usual = Self(rawValue: 1 << 10 - 1)

@@ -131,6 +131,7 @@ public struct KeyRestore: Sendable {
             case (nil, _): count = 0
             case (.list(let list), .list): count = list.count
             case (.hash(let hash), .hash): count = hash.count
+            case (.document(let document), .document): count = document.cellCount
             case (.set(let set), .set): count = set.count
             case (.sortedSet(let set), .sortedSet): count = set.count
             // Its parts are counted in cells, which no view shows.

@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletRESP
 
 /// The arguments of `SCAN`.
@@ -8,7 +9,7 @@ public struct ScanRequest: Sendable, Equatable {
     public var match: Glob?
     /// About how many keys to look at.
     public var count = 10
-    /// In lower case; keys of other types are left out.
+    /// As `TYPE` replies it; keys of other types are left out.
     public var type: String?
 
     public init(cursor: UInt64) { self.cursor = cursor }
@@ -24,8 +25,7 @@ public struct ScanRequest: Sendable, Equatable {
             switch Keyword(arguments[index]) {
             case "count": count = try Self.count(value)
             case "match": match = try Self.match(value)
-            case "type":
-                type = String(decoding: value, as: UTF8.self).lowercased()
+            case "type": type = Object.typeName(matching: value)
             default: throw .syntax
             }
             index += 2

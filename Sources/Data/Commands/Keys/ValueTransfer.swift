@@ -217,7 +217,7 @@ extension Value {
 
     fileprivate var isEmptyCollection: Bool {
         switch self {
-        case .string, .stream: false
+        case .string, .stream, .document: false
         case .hash(let fields): fields.isEmpty
         case .set(let members), .list(let members): members.isEmpty
         case .sortedSet(let members): members.isEmpty

@@ -23,5 +23,12 @@ public struct CommandID: Hashable, Sendable, CaseIterable, CustomStringConvertib
     /// The spec's property of that name, without copying the spec.
     public var needsCollections: Bool { Self.needingCollections[Int(rawValue)] }
 
+    /// Whether it is refused until the cluster has the feature level of documents and indexes.
+    public var needsDocuments: Bool { Self.needingDocuments[Int(rawValue)] }
+
+    private static let needingDocuments = CommandTable.peerIndex.specs.map {
+        $0.group == .json || $0.group == .search
+    }
+
     public var description: String { CommandTable.spec(self).name }
 }

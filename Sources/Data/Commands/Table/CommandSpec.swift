@@ -94,6 +94,7 @@ public enum CommandGroup: String, Sendable {
     case connection, server, generic, string, bitmap, cluster, transactions, pubsub, scripting
     case hash, set, list, hyperloglog, geo, stream
     case sortedSet = "sorted-set"
+    case json, search
     case martlet
 }
 
@@ -169,11 +170,13 @@ public struct CommandCategories: SpecOptions, Sendable {
     public static let connection = CommandCategories(rawValue: 1 << 18)
     public static let transaction = CommandCategories(rawValue: 1 << 19)
     public static let scripting = CommandCategories(rawValue: 1 << 20)
+    public static let json = CommandCategories(rawValue: 1 << 21)
+    public static let search = CommandCategories(rawValue: 1 << 22)
 
     public static let names = [
         "@keyspace", "@read", "@write", "@set", "@sortedset", "@list", "@hash", "@string",
         "@bitmap", "@hyperloglog", "@geo", "@stream", "@pubsub", "@admin", "@fast", "@slow",
-        "@blocking", "@dangerous", "@connection", "@transaction", "@scripting",
+        "@blocking", "@dangerous", "@connection", "@transaction", "@scripting", "@json", "@search",
     ]
 }
 

@@ -19,6 +19,8 @@ public enum CommandTable {
         HyperLogLogCommands.all,
         GeoCommands.all,
         StreamCommands.all,
+        DocumentSpecs.all,
+        SearchSpecs.all,
         ClusterSpecs.all,
         TransactionSpecs.all,
         ToolSpecs.all,

@@ -58,6 +58,7 @@ extension DataPlane {
         case .prefetched(let command): coordination.notePrefetched(command, &store, &context)
         case .copyStep(let step): ReplicaService.finish(step, &store, &context)
         case .precomputed(let result): coordination.notePrecomputed(result, &store, &context)
+        case .indexed(let chunk): store.finishIndexing(chunk, &context)
         case .released: break
         case .packed, .loaded: maintenance.finishBulk(result, &store, &context)
         }

@@ -26,6 +26,7 @@ extension DataPlane {
         let former = context.routing
         let change = context.routing.adopt(topology, inFlight: coordination.replicaSets)
         adoptBounds(topology, isReset: change.isFlush || split != nil)
+        store.adoptIndexes(topology, &context)
         store.journals.adopt(topology, &context)
         blocking.noteRoutingChange()
         coordination.followLevel(from: former.featureLevel, context)

@@ -32,10 +32,12 @@ public struct DataPlane: Sendable {
     private var prefetching = Prefetch()
 
     public init(
-        settings: ShardSettings, topology: Topology, journals: FoundJournals = FoundJournals()
+        settings: ShardSettings, topology: Topology, journals: FoundJournals = FoundJournals(),
+        indexer: (any ShardIndexer)? = nil
     ) {
         context = ShardContext(settings, Routing(node: settings.node, topology))
         store = ReplicaStore(settings, topology.partitioning)
+        store.indexer = indexer
         coordination = Coordination(context)
         adoptBounds(topology, isReset: false)
         store.journals = ShardJournals(journals)
@@ -195,6 +197,7 @@ public struct DataPlane: Sendable {
         blocking.tick(&store, &context)
         expireDueKeys()
         if context.bounds.isUsed { tickBounds() }
+        if store.hasIndexes { store.advanceIndexes(&context) }
         if store.journals.isOn { store.journals.trim(&context) }
         if let key = context.hashToSweep.take() { sweep(key) }
         deliverNotices()

@@ -24,7 +24,7 @@ struct ObjectCache {
     private static let largeStepsMax = 512
     /// Reached only by merges that change nothing, and so write no batch.
     private static let discardedMax = 4096
-    /// Slots come in pages, so that growing copies none: 1024 of them are 160 KiB.
+    /// Slots come in pages, so that growing copies none: 1024 of them are 168 KiB.
     private static let pageBits = 10
     private static let pageMask = 1 << pageBits - 1
 
@@ -265,6 +265,7 @@ struct ObjectCache {
             + 16 * (entry.object.context.actorCount - 1)
             + MemoryLayout<Entry>.stride * (entry.object.entries.count - 1)
             + MemoryLayout<CounterMark>.stride * entry.object.covered.count
+            + (entry.indexed == nil ? 0 : IndexedVersion.overhead)
         guard let journalSize = entry.spill?.journalSize else { return Int32(clamping: size) }
         return Int32(clamping: min(size + journalSize, max(bytesMax / 4, overhead)))
     }
@@ -399,6 +400,8 @@ struct CacheEntry {
     var snapshot: ObjectSnapshot?
     /// Nil if the head record holds the whole object.
     var spill: Spill?
+    /// Nil unless the key is under an index and has held a collection.
+    var indexed: IndexedVersion?
     var wantsSnapshot = false
     var isWatched = false
     /// Whether a merge has left an entry of another node since the watch began.

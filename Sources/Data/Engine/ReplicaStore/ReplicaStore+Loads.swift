@@ -138,6 +138,7 @@ extension ReplicaStore {
             _ = entry.noteLifetime()
         }
         if !context.bounds.isEmpty { noteBoundedLoad(handle) }
+        if hasIndexes { noteIndexedLoad(handle, context) }
         if context.feed.isOn { setExpiryTimer(of: handle, &context) }
         if withObject(handle, { $0.hasDroppedValue }) { reportDroppedValue(of: handle, &context) }
         settleStamps(handle: handle, &context)

@@ -41,11 +41,13 @@ extension ReplicaStore {
         }
         // A needless range deletion would force a memtable flush before SST ingestion.
         delete(partitions.filter { trees[$0, nil]?.total.count != 0 }, &context)
+        resetIndexes(of: partitions, hadRecords: false, &context)
         forget(partitions, &context)
         dropBounded(partitions, &context)
     }
 
-    private func delete(_ partitions: [PartitionID], _ context: inout ShardContext) {
+    private mutating func delete(_ partitions: [PartitionID], _ context: inout ShardContext) {
+        resetIndexes(of: partitions, hadRecords: true, &context)
         for partition in partitions {
             context.write(RecordKey.deletion(of: partition, context.routing.partitioning))
         }
@@ -107,6 +109,7 @@ extension ReplicaStore {
     mutating func start(with found: FoundTrees, _ context: inout ShardContext) {
         trees.start(with: found, &context)
         mayHoldUnownedPartitions = true
+        startIndexes(&context)
     }
 
     /// Drops partitions that the last run stopped before dropping. Call it only once a majority has

@@ -36,6 +36,9 @@ struct ReplicaStore: Sendable {
     var expiryTimers = ExpiryTimers()
     var expiries = RecentExpiries()
     var accounts = BoundAccounts()
+    var indexer: (any ShardIndexer)?
+    /// `indexer.isActive`, which every load and store asks.
+    var hasIndexes = false
     var journals = ShardJournals(FoundJournals())
     /// Loads that end after a repair. `finishLoad` returns the others.
     var reports = Outbox<LoadResult>()
@@ -258,6 +261,7 @@ struct ReplicaStore: Sendable {
         cache.resize(handle, writtenBatch: evictableBatch(&context))
         var (before, after) = cache.look(handle) { $0.noteLifetime() }
         if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
+        if hasIndexes { updateIndexes(handle, isMerge: given != nil, &context) }
         if injected(.countsMissMerges), given != nil { after = before }
         if context.feed.isOn, after != before || withObject(handle, { $0.hasFieldTTLs }) {
             setExpiryTimer(of: handle, &context)
@@ -457,6 +461,8 @@ struct ReplicaStore: Sendable {
         invalidateTrees(at: key.position)
         // A count may have read the head since the load failed, if only a page is corrupt.
         accounts.invalidate(context.routing.partition(of: key))
+        // The indexes may have a row for the lost record.
+        if hasIndexes { cache[handle].indexed = IndexedVersion(Object(), batch: 0) }
         renewActor(afterLossOf: handle, &context)
         prune(handle: handle, &context)
         discardCells(handle: handle, &context)
@@ -524,6 +530,7 @@ struct ReplicaStore: Sendable {
         trees.note(key.position, name, from: digest, to: .none)
         let (before, after) = cache.look(handle) { $0.noteLifetime() }
         if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
+        if hasIndexes { updateIndexes(handle, isMerge: false, &context) }
         vnodes.note(
             key, context.routing.partitioning, from: before, to: after,
             nowMs: context.now.wallMs, trees.whole)

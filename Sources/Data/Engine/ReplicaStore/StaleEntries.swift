@@ -63,7 +63,8 @@ struct StaleEntries {
 
 extension ReplicaStore {
     /// The disk has lost records of the partition, which the cache would hide.
-    mutating func noteRecordsLost(_ partition: PartitionID, _ context: ShardContext) {
+    mutating func noteRecordsLost(_ partition: PartitionID, _ context: inout ShardContext) {
+        resetIndexes(of: [partition], hadRecords: true, &context)
         staleEntries.add(partition, upTo: context.batches.written, cache)
         accounts.invalidate(partition)
     }

@@ -9,6 +9,7 @@ public import MartletRecords
 //     key       `TreeLog.keysEnd`, 0xFF, 0xFF, then
 //               0, u16 journal, u8 part             its state: see `Journal`
 //               1, u16 journal, u64 last sequence   a record (big endian)
+//               2, …                                not a journal's: see `IndexKeys`
 //     record    previous position, run, time in ms, count (varints), entries
 //     position  run, sequence (varints)
 //     entry     database (1), key (varint size and bytes)

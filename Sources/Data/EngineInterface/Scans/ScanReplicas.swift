@@ -13,6 +13,22 @@ public struct ScanQuorum: Sendable, Equatable {
     public func count(among some: [NodeNumber]) -> Int { some.count(where: nodes.contains) }
 }
 
+extension [ScanQuorum] {
+    /// Adds what linearizable keys need, unless the quorums are all within one of several regions.
+    ///
+    /// Followers apply a log's writes after they are acknowledged. A first primary that has just
+    /// returned does not lead yet, so every replica that is not slow is asked too.
+    public mutating func includeLogs(
+        of row: [NodeNumber], local: [NodeNumber], reachable: [NodeNumber], responsiveCount: Int
+    ) {
+        guard local.count == row.count || contains(where: { $0.nodes != local }),
+            let leader = row.first(where: reachable.contains)
+        else { return }
+        insert(ScanQuorum(needed: 1, of: [leader]), at: 0)
+        append(ScanQuorum(needed: responsiveCount, of: row))
+    }
+}
+
 /// Chooses the replicas that read one page of a scan or job, and counts their responses.
 ///
 /// It asks only as many as the quorums need. The others replace those that fail.

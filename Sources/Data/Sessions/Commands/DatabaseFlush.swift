@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEngineInterface
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
 
@@ -41,10 +42,20 @@ final class DatabaseFlush {
             hasBegunDeleting = hasBegunDeleting || !page.keys.isEmpty
             session.desk.keyReader.delete(page.keys, in: scan.database, consistency) { [self] in
                 if let error = $0 { return fail(error) }
-                guard let next = page.next else { return finish(.ok) }
+                guard let next = page.next else { return dropIndexes() }
                 scan.positions = next.position...scan.positions.upperBound
                 readPage()
             }
+        }
+    }
+
+    /// As in Redis, the indexes go with the keys of database 0.
+    private func dropIndexes() {
+        let (desk, ids) = (session.desk, session.desk.indexes.all.map(\.id))
+        guard scan.database == .zero, !ids.isEmpty else { return finish(.ok) }
+        let done = desk.resuming(finish)
+        desk.host.propose(.dropIndexes(ids)) { reason in
+            done(reason.map { .error("ERR", .partlyDone, "the indexes may be left: \($0)") } ?? .ok)
         }
     }
 

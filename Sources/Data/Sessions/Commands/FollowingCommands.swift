@@ -99,6 +99,9 @@ struct FollowingCommands: CommandHandler {
             throw Refusal("'\(name.printable)' is an unknown command or has an unknown subcommand")
         }
         if let refusal = session.refusalByRules(of: command) { throw Refusal(refusal) }
+        if let id = CommandUse(in: command)?.spec.id, let refusal = desk.refusal(ofDocuments: id) {
+            throw Refusal(refusal)
+        }
         let invocation = Invocation.interpret(arguments: command.values)
         if case .failure(let reply) = invocation { throw Refusal(reply) }
         return invocation
@@ -154,6 +157,7 @@ extension ClientSession {
     /// Whether the command in the parser is a write that is not the follower's.
     var isRefusedWhileFollowing: Bool {
         guard let spec = CommandUse.all(in: input.parser).last?.spec else { return false }
-        return spec.flags.contains(.write) && spec.id != .dynamoApply && spec.id != .dynamoCall
+        return spec.flags.contains(.write)
+            && ![.dynamoApply, .dynamoCall, .indexCreate, .indexDrop].contains(spec.id)
     }
 }

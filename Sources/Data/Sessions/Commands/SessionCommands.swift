@@ -25,6 +25,7 @@ enum SessionCommands {
         add(PubSubCommands.self)
         add(ScanCommands.self)
         add(ScriptCommands.self)
+        add(SearchCommands.self)
         add(ServerCommands.self)
         add(TrackingCommands.self)
         add(TransactionCommands.self)

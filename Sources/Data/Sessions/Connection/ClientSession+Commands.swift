@@ -48,10 +48,12 @@ extension ClientSession {
     /// The error for the command in the parser if it needs a feature level that the
     /// cluster lacks. Members of an earlier release would not know it.
     func refusalByFeatureLevel(of command: CommandID, _ invocation: Invocation) -> Reply? {
+        let inner =
+            command == .dynamoCall || command == .dynamoGlobal
+            ? CommandUse.all(in: input.parser).last?.spec.id : command
+        if let inner, let refusal = desk.refusal(ofDocuments: inner) { return refusal }
         if let refusal = desk.refusal(ofRecent: invocation, command) { return refusal }
         guard !desk.hasCollections else { return nil }
-        let inner =
-            command == .dynamoCall ? CommandUse.all(in: input.parser).last?.spec.id : command
         guard let inner, inner.needsCollections else {
             guard case .plan(let plan) = invocation, plan.namedDatabase ?? .zero != .zero else {
                 return nil
@@ -115,6 +117,12 @@ extension ClientSession {
 }
 
 extension ClientDesk {
+    func refusal(ofDocuments command: CommandID) -> Reply? {
+        guard featureLevel < .documents, command.needsDocuments else { return nil }
+        let subject = command.description.uppercased()
+        return .error("ERR " + FeatureLevel.documents.refusal(of: subject, at: featureLevel))
+    }
+
     func refusal(ofRecent invocation: Invocation, _ command: CommandID) -> Reply? {
         guard featureLevel < .recentCommands, invocation.isRecent else { return nil }
         let subject = "this form of \(command.description.uppercased())"

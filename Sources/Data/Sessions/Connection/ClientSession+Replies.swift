@@ -75,7 +75,7 @@ extension ClientSession {
     @inline(__always)
     private func oversizeError(for ready: PendingReplies.Ready) -> Reply? {
         switch ready.reply {
-        case .array, .map, .set, .push, .pairs, .keyed:
+        case .array, .map, .set, .push, .pairs, .keyed, .versioned:
             let sizeMax = input.parser.replySizeMax
             guard ready.reply.extent.bytes > sizeMax else { return nil }
             return ReplyBudget.error(

@@ -202,7 +202,7 @@ public final class ClientSession {
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
         if access.isScreened, !screen(invocation) || !trackCommand() { return }
-        if desk.featureLevel < .recentCommands, let command,
+        if desk.featureLevel < .documents, let command,
             let refusal = refusalByFeatureLevel(of: command, invocation)
         {
             return reject(command, refusal)

@@ -55,6 +55,7 @@ public protocol ClientHost: AnyObject {
     /// Proposes a change of the topology. `done` gets nil once this node has adopted the outcome,
     /// or the reason for the failure; it runs on any loop.
     func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void)
+    var queries: any QueryService { get }
     /// `done` gets the hot keys of the members that respond, and their number.
     func gatherHotKeys(done: @escaping (HotKeys, Int) -> Void)
 

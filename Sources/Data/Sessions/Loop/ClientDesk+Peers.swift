@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletEngineInterface
 public import MartletEssentials
 internal import MartletMembership
 public import MartletRESP
@@ -16,6 +17,7 @@ public struct MemberReplies {
 extension ClientDesk {
     /// Serves another node's request.
     public func serve(_ words: [[UInt8]], from node: NodeNumber, done: @escaping (Reply) -> Void) {
+        if host.queries.serve(words, done: done) { return }
         if let request = ChannelRequest(words: words) {
             done(serve(request))
         } else if let request = ScriptRequest(words: words) {

@@ -52,6 +52,7 @@ public final class ClientDesk {
     private(set) var hasCollections = false
     /// Of the topology, which is too large to fetch for each command.
     private(set) var featureLevel = FeatureLevel.lowest
+    var indexes: Indexes { host.topology.indexes }
     private(set) var partitioning = Partitioning(count: Partitioning.countMin)
     /// Whether this loop's shard is the whole cluster.
     private(set) var isSoleShard = false

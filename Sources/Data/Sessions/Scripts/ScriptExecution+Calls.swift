@@ -25,6 +25,7 @@ extension ScriptExecution {
         if desk.isMonitored { desk.publish(arguments, of: session, byScriptIn: database) }
         current = (spec.id, desk.loop.now.monotonicNs)
         let invocation = Invocation.interpret(ofScript: arguments)
+        if let refusal = desk.refusal(ofDocuments: spec.id) { return .reply(refusal) }
         if let refusal = desk.refusal(ofRecent: invocation, spec.id) { return .reply(refusal) }
         switch invocation {
         case .failure(let error): return .reply(error)

@@ -18,8 +18,8 @@ internal import MartletEssentials
 //
 //     dot      u64 actor, varint counter
 //     event    dot, u64 timestamp
-//     payload  hash: varint order, sized value. Set: varint order. Sorted set: f64 score.
-//              Other types: sized value
+//     payload  hash and document: varint order, sized value. Set: varint order. Sorted set: f64
+//              score. Other types: sized value
 //     run      varint start, then the sum. Hash: u8 kind and amount (CounterMark+Coding). Sorted
 //              set: f64
 //
@@ -81,7 +81,7 @@ struct PlainCell {
         guard try ahead.readByte() == 1 << 1 else { return nil }
         event = try WriteEvent(from: &ahead, within: context)
         guard try ahead.readByte() == 0 else { return nil }
-        if type == .hash || type == .set { order = try ahead.readVarint() }
+        if type.hasInsertionOrder { order = try ahead.readVarint() }
         if type == .sortedSet {
             score = Double(bitPattern: try ahead.readLittleEndian())
         } else if type != .set {
@@ -110,7 +110,7 @@ extension CellEntry {
             isValue && !marks.isEmpty
                 ? Self.kindWithMarks : span.isImplicit ? kind : Self.kindWithSpan)
         if isContent {
-            if type == .hash || type == .set { output.appendVarint(order) }
+            if type.hasInsertionOrder { output.appendVarint(order) }
             if type == .sortedSet {
                 output.appendLittleEndian(score.bitPattern)
             } else if type != .set {
@@ -182,7 +182,7 @@ extension CellEntry {
     private mutating func readPayload(
         _ type: CollectionType, from reader: inout ByteReader
     ) throws(DecodingError) {
-        if type == .hash || type == .set { order = try reader.readVarint() }
+        if type.hasInsertionOrder { order = try reader.readVarint() }
         if type == .sortedSet {
             score = Double(bitPattern: try reader.readLittleEndian())
         } else if type != .set {

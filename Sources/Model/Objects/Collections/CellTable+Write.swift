@@ -15,6 +15,7 @@ extension CellTable {
         // It writes no element, and a new type entry would look like a write to `WATCH`.
         case .hash(let edits) where edits.isEmpty: return
         case .hash(let edits): apply(edits, write, retiring: retiring)
+        case .document(let edits): apply(edits, write)
         case .set(let edits): apply(edits, write)
         case .sortedSet(let edits): apply(edits, write, retiring: retiring)
         case .list(let edits):

@@ -8,6 +8,8 @@ public enum Edits: Sendable, Equatable {
     case sortedSet([SortedSetEdit])
     case list([ListEdit])
     case stream(StreamEdits)
+    /// Only assignments without a TTL, and removals.
+    case document([HashEdit])
     /// The key's new `HYLL` string. It merges by register with concurrent ones, and keeps the TTL,
     /// also that of a plain string which it replaces.
     case hyperLogLog([UInt8])
@@ -15,7 +17,8 @@ public enum Edits: Sendable, Equatable {
     /// Whether the edits store no new payload, so that a full disk need not reject them.
     public var isRemoval: Bool {
         switch self {
-        case .hash(let edits): edits.allSatisfy { if case .remove = $0 { true } else { false } }
+        case .hash(let edits), .document(let edits):
+            edits.allSatisfy { if case .remove = $0 { true } else { false } }
         case .set(let edits): edits.allSatisfy { if case .remove = $0 { true } else { false } }
         case .sortedSet(let edits):
             edits.allSatisfy { if case .remove = $0 { true } else { false } }
@@ -34,7 +37,7 @@ public enum Edits: Sendable, Equatable {
             edits.writes.allSatisfy {
                 !$0.name.starts(with: StreamName.entries)
             }
-        case .set, .sortedSet, .list, .hyperLogLog: false
+        case .set, .sortedSet, .list, .hyperLogLog, .document: false
         }
     }
 
@@ -45,6 +48,7 @@ public enum Edits: Sendable, Equatable {
         case .sortedSet: .sortedSet
         case .list: .list
         case .stream: .stream
+        case .document: .document
         case .hyperLogLog: .hyperLogLog
         }
     }

@@ -145,6 +145,7 @@ extension Object {
             collections?.tables[index].fill(list: values, event)
             return
         case .stream(let stream): edits = .stream(StreamEdits(stream))
+        case .document(let document): edits = .document(document.assignments)
         }
         create(edits.type, deadlineMs: deadlineMs, write)
         fill(edits, write)

@@ -40,6 +40,8 @@ extension Edits {
                         $0.name, value: $0.value,
                         deadline: $0.deadlineMs.map(DeadlineChange.set) ?? .remove)
                 })
+        case .document:
+            self = .document(elements.map { .set($0.name, value: $0.value, deadline: .remove) })
         case .set: self = .set(elements.map { .add($0.name) })
         case .list: self = .list([.pushLast(elements.map(\.value))])
         case .sortedSet:

@@ -11,6 +11,12 @@ extension Mutation {
         case .edit, .replace: true
         }
     }
+
+    /// Whether it writes a record that needs the feature level of documents.
+    public var writesDocument: Bool {
+        if case .edit(.document) = self { return true }
+        return if case .replace(.document, _) = self { true } else { false }
+    }
 }
 
 extension Value {
@@ -25,6 +31,8 @@ extension Value {
         case .set(let members), .list(let members): members.reduce(0) { $0 + $1.count + overhead }
         case .sortedSet(let members): members.reduce(0) { $0 + $1.member.count + overhead }
         case .stream(let stream): StreamEdits(stream).growthMax
+        case .document(let document):
+            Value.hash(document.members).storedSize + document.root.count + overhead + 1
         }
     }
 }
@@ -61,7 +69,7 @@ extension Edits {
         // An element may get a TTL entry beside its value, and a list element gets a position.
         let overhead = 2 * CellTable.entryOverhead
         switch self {
-        case .hash(let edits):
+        case .hash(let edits), .document(let edits):
             return edits.reduce(0) { size, edit in
                 switch edit {
                 case .set(let name, let value, _), .increment(let name, _, let value):

@@ -9,6 +9,7 @@ public enum Value: Sendable, Equatable {
     case sortedSet([ScoredMember])
     case list([[UInt8]])
     case stream(StreamValue)
+    case document(DocumentValue)
 
     /// What an element counts towards `storedSize` besides its bytes.
     public static let elementOverhead = CellTable.entryOverhead
@@ -53,6 +54,11 @@ public enum CollectionType: UInt8, Sendable, CaseIterable {
     /// Clients see it as a string.
     case hyperLogLog = 5
     case stream = 6
+    /// From feature level 5 on: see `DocumentValue`.
+    case document = 7
+
+    /// Whether each cell has a place in insertion order.
+    var hasInsertionOrder: Bool { self == .hash || self == .set || self == .document }
 
     /// Whether cells sort by their names, and not by the hashes of these.
     var isOrderedByName: Bool { self == .list || self == .stream }

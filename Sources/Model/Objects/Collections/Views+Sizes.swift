@@ -15,6 +15,10 @@ extension KeyView.Contents {
         case .sortedSet(let set): set.size(of: 0..<set.count)
         case .list(let list): list.size(of: 0..<list.count)
         case .stream(let stream): stream.extent(of: 0..<stream.count).bytes
+        case .document(let document):
+            document.table.sum(document.table.cells.indices) {
+                $0.nameRange.count + document.table.valueSize(of: $0)
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ public struct KeyView: Sendable {
         case sortedSet(SortedSetView)
         case list(ListView)
         case stream(StreamView)
+        case document(DocumentView)
     }
 
     public let contents: Contents
@@ -30,6 +31,7 @@ extension KeyView.Contents {
         case .sortedSet(let set): .sortedSet(set.members(in: 0..<set.count))
         case .list(let list): .list(list.elements(in: 0..<list.count))
         case .stream(let stream): .stream(stream.value)
+        case .document(let document): .document(document.value)
         }
     }
 }
@@ -44,7 +46,14 @@ extension Object {
         case .sortedSet: "zset"
         case .list: "list"
         case .stream: "stream"
+        case .document: DocumentValue.typeName
         }
+    }
+
+    /// The `typeName` that a client means, whatever the case of its letters.
+    public static func typeName(matching text: [UInt8]) -> String {
+        let name = String(decoding: text, as: UTF8.self).lowercased()
+        return name == DocumentValue.typeName.lowercased() ? DocumentValue.typeName : name
     }
 
     /// Whether a client sees a value that string commands reject.
@@ -68,6 +77,7 @@ extension Object {
             case .sortedSet: .sortedSet(SortedSetView(table: table))
             case .list: .list(ListView(table: table))
             case .stream: .stream(StreamView(table: table))
+            case .document: .document(DocumentView(table: table))
             case .hyperLogLog: .string(table.hyperLogLogBytes)
             }
         return KeyView(contents: contents, deadlineMs: deadlineMs)
@@ -277,7 +287,7 @@ extension CellTable {
             cursor: end < cells.count ? cursor.next(at: cells[end].key) : 0)
     }
 
-    fileprivate func inInsertionOrder<Element>(_ element: (PackedItem) -> Element) -> [Element] {
+    func inInsertionOrder<Element>(_ element: (PackedItem) -> Element) -> [Element] {
         var orders: [(order: UInt64, rank: Int)] = []
         orders.reserveCapacity(cells.count)
         let elements = cells.map(cells.indices) { item in

@@ -2,6 +2,7 @@
 
 import { RequestError } from "./api.js";
 import { showBounds } from "./bounds.js";
+import { showIndexes } from "./indexes.js";
 import { readCluster } from "./cluster.js";
 import { byId } from "./dom.js";
 import { startExplain } from "./explain.js";
@@ -37,6 +38,7 @@ function show() {
   traffic.show(cluster);
   showMaintenance(cluster);
   showBounds(cluster.status);
+  showIndexes(cluster.status);
 }
 
 function updateFreshness() {

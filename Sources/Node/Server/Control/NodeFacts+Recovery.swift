@@ -6,6 +6,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRecords
+internal import MartletSearch
 internal import MartletStorage
 
 // What a node knows of itself where its directory has lost something: see `Recovery`.
@@ -33,6 +34,7 @@ extension NodeFacts {
         let entries = NodeFactKey.raftEntries
         batch.deleteRange(from: entries, to: entries + [0xFF, 0xFF], in: .meta)
         batch.deleteRange(from: TreeLog.keysStart, to: TreeLog.keysEnd, in: .trees)
+        batch.append(NodeIndexes.deletion)
         try write(batch)
         try forget(NodeFactKey.topology) { () throws(StorageError) in _ = try topology() }
         try forget(NodeFactKey.raftBallot) { () throws(StorageError) in _ = try ballot() }

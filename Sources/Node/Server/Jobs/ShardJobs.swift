@@ -1,81 +1,34 @@
 internal import MartletCommands
-internal import MartletEngine
 internal import MartletEssentials
 internal import MartletJobs
-internal import MartletMembership
 internal import MartletPlacement
-internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
 internal import MartletScriptInterface
 internal import MartletScripting
-internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
-internal import Synchronization
 
 /// Gives a `JobBoard` its I/O. Only the first loop's is used. Confined to its shard.
-final class ShardJobs: JobHost {
-    private unowned let shard: Shard
+final class ShardJobs: ShardTasks, JobHost {
     private let heaps = RunningScript.Heaps()
     private(set) lazy var board = JobBoard(self)
 
-    init(_ shard: Shard) { self.shard = shard }
+    init(_ shard: Shard) { super.init(shard, workers: shard.services.jobWorkers) }
 
-    var number: NodeNumber { shard.number }
-    var topology: Topology { shard.topology }
-    var rules: ConsistencyRules { shard.rules }
-    var now: Now { shard.now }
     var valueSizeMax: Int { shard.configuration.valueBytesMax }
-    var isEpochConfirmed: Bool { shard.isEpochConfirmed }
-
-    func canReach(_ node: NodeNumber) -> Bool { shard.canReach(node) }
-
-    func after(ms: UInt64, _ work: @escaping () -> Void) {
-        guard ms == 0 else { return shard.loop.after(ms: ms, work) }
-        // A timer that is due at once could run before the loop has read its sockets.
-        let work = Confined(work, to: shard.loop)
-        shard.services.run(on: shard.index) { work.value() }
-    }
-
-    func ask(
-        _ node: NodeNumber, _ words: [[UInt8]], timeoutMs: UInt64, done: @escaping (Reply?) -> Void
-    ) { shard.clients.ask(node, words, timeoutMs: timeoutMs, done: done) }
-
-    func run(
-        _ operation: MartletCommands.Operation, on key: ObjectKey, _ consistency: Consistency,
-        done: @escaping (Reply) -> Void
-    ) { shard.clients.run(operation, on: key, consistency, done: done) }
-
-    func compute<Value: Sendable>(
-        _ work: @escaping @Sendable () -> Value, done: @escaping (Value?) -> Void
-    ) {
-        let (services, index, confined) = (
-            shard.services, shard.index, Confined(done, to: shard.loop)
-        )
-        let isAccepted = services.jobWorkers.submit {
-            let value = work()
-            services.run(on: index) { confined.value(value) }
-        }
-        if !isAccepted { done(nil) }
-    }
 
     func read(_ page: JobPage, done: @escaping (JobPage?) -> Void) {
         let services = shard.services
         // It would show that there is nothing where something is lost.
-        guard services.gaps.load(ordering: .relaxed) == 0 else { return done(nil) }
-        let read = { [self] (logged: [ObjectKey]) in
+        guard isVerified else { return done(nil) }
+        gatherLoggedKeys(in: page.positions) { [self] logged in
             compute(
                 {
                     var filled = Self.fill(page, services)
                     filled?.dispute(logged)
                     return filled
                 }, done: { done($0 ?? nil) })
-        }
-        guard topology.linearizable.isUsed else { return read([]) }
-        let confined = Confined(read, to: shard.loop)
-        services.gather(origin: shard.index, { $0.dataPlane.loggedKeys(in: page.positions) }) {
-            _, parts in confined.value(Array(parts.joined()))
         }
     }
 

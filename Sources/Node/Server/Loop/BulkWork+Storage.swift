@@ -32,6 +32,7 @@ extension BulkWork {
                     done(assembling.result(isRead: false))
                 }
             case .readPages(let work, _): done(work())
+            case .index(let work): done(.indexed(work()))
             case .load(var loading):
                 let ingest = try storage.prepareIngest(loading.sift(step: step), into: .objects)
                 submit(ingest, loading.result, services, done: done)

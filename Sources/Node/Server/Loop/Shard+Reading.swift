@@ -75,7 +75,7 @@ extension Shard {
         let workers =
             switch work {
             case .assemble, .readPages: services.workers
-            case .pack, .load, .loadFile: services.backgroundWorkers
+            case .pack, .load, .loadFile, .index: services.backgroundWorkers
             }
         let isAccepted = workers.submit {
             work.carryOut(services) { result in

@@ -11,6 +11,7 @@ internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
 internal import MartletScripting
+internal import MartletSearch
 internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
@@ -57,6 +58,8 @@ final class Shard {
     )
     let lua = ScriptEngine()
     private(set) lazy var jobs = ShardJobs(self)
+    private(set) lazy var queries: any QueryService = SearchService(
+        ShardTasks(self, workers: services.queryWorkers), services.indexes)
     private(set) var hotKeys = HotKeySketch(seed: SystemClock.monotonicNs())
     let keyQuestions = KeyQuestions()
 
@@ -107,7 +110,10 @@ final class Shard {
         mail = OutgoingMail(services.mailboxes)
         configuration = services.configuration.current
         rules = configuration.rules(topology)
-        dataPlane = DataPlane(settings: settings, topology: topology, journals: found.journals)
+        dataPlane = DataPlane(
+            settings: settings, topology: topology, journals: found.journals,
+            indexer: ShardIndexes(services.indexes, topology, shard: index, of: services.shardCount)
+        )
         isCommittingAlways = settings.acknowledgesDurable
         verification = VerificationWatch(services, node: number, isFirst: index == 0)
         loop.passEnded = { [unowned self] in endPass() }

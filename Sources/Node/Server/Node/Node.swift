@@ -417,6 +417,7 @@ public final class Node {
         services.scriptWriter.shutdown()
         services.backgroundWorkers.shutdown()
         services.jobWorkers.shutdown()
+        services.queryWorkers.shutdown()
         services.ingestWorker.shutdown()
         do throws(StorageError) {
             try facts.store(trustHorizonMs: horizonMs)

@@ -4,6 +4,7 @@ internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
+internal import MartletSearch
 internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
@@ -37,6 +38,9 @@ final class NodeServices: Sendable {
     let backgroundWorkers: WorkerPool
     /// For the pages of cluster-wide jobs, which must not delay maintenance.
     let jobWorkers: WorkerPool
+    /// For the queries of indexes, which clients wait for.
+    let queryWorkers: WorkerPool
+    let indexes: NodeIndexes
     /// Puts in table files, one at a time. All writes wait for it, so it gives way to nobody.
     let ingestWorker = WorkerPool(name: "ingest", threads: 1, queueMax: 4096)
     let soleCopies = SoleCopyGuard()
@@ -140,6 +144,12 @@ final class NodeServices: Sendable {
             name: "background-io", threads: 2, queueMax: 4096, isBackground: true)
         jobWorkers = WorkerPool(
             name: "jobs", threads: min(hosts.count, 4), queueMax: 256, isBackground: true)
+        queryWorkers = WorkerPool(name: "queries", threads: max(hosts.count, 2), queueMax: 4096)
+        indexes = NodeIndexes(
+            RocksDBIndexes(storage: storage) { [reachability] in
+                log.error("an index cannot be read", ["reason": .describing($0)])
+                reachability.noteDamage(nowNs: SystemClock.monotonicNs())
+            })
     }
 
     var shardCount: Int { hosts.count }

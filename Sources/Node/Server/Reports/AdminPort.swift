@@ -110,6 +110,7 @@ final class StartingNode: AdminBackend {
     func regions() throws(AdminError) -> RegionReport { throw refusal }
     func changeRegions(_: RegionChange) throws(AdminError) -> TransferReport { throw refusal }
     func hints() throws(AdminError) -> HintReport { throw refusal }
+    func indexes() throws(AdminError) -> [IndexReport] { throw refusal }
     func repair(listsPartitions: Bool) throws(AdminError) -> RepairReport { throw refusal }
     func compareNow(_ order: RepairOrder) throws(AdminError) -> RepairReport { throw refusal }
     func keyspaces() throws(AdminError) -> KeyspaceReport { throw refusal }

@@ -68,12 +68,15 @@ final class NodeAdmin: AdminBackend {
             load: LoadReport(readings, services))
         report.nMax = topology.nMax
         report.bounds = try keyspaces().bounds
+        report.indexes = indexes()
         if topology.linearizable.isUsed { report.logs = LogsReport(total.logs) }
         report.waits = state.waits(configuration, as: number)
         report.writesToEachRegion = configuration.w == .each
         if topology.spansRegions { report.regions = try regions() }
         return report
     }
+
+    func indexes() -> [IndexReport] { services.indexReports(at: number) }
 
     /// Asks all members, which takes a round trip when all are well.
     private func views(_ topology: Topology) -> [StatusReport.View] {

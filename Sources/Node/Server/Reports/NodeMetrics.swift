@@ -37,6 +37,7 @@ struct NodeMetrics {
             + detector + log + repair + tombstones + OverloadMetrics(readings, total: total).all
             + total.loop.metrics + StorageMetrics(services).all + Metric.ofBounds(readings)
             + Metric.ofChanges(readings)
+            + IndexReport.metrics(of: services.indexReports(at: number))
             + backups + RegionMetrics(readings, state, node: number).all
     }
 

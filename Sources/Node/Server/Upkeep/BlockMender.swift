@@ -4,6 +4,7 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRecords
+internal import MartletSearch
 internal import MartletStorage
 
 /// Makes tables with damaged blocks whole again, while the node serves.
@@ -22,7 +23,7 @@ internal import MartletStorage
 /// again.
 ///
 /// Blocks of hints and trees are given up at once: anti-entropy makes up for a lost hint, and trees
-/// are in memory. The next start counts hint accounts or trees anew.
+/// are in memory. The next start counts hint accounts or trees anew. Indexes are built again.
 ///
 /// Blocks: used by one worker at a time.
 struct BlockMender: Sendable {
@@ -85,7 +86,12 @@ struct BlockMender: Sendable {
         self = BlockMender()
         let partitioning = services.reachability.current.topology.partitioning
         let found = try services.storage.findDamagedBlocks(countMax: Self.countMax)
-        let dropped = try Self.drop(found.filter { $0.family != .objects }, from: services.storage)
+        let local = found.filter { $0.family != .objects }
+        let drop = { () throws(StorageError) in try Self.drop(local, from: services.storage) }
+        let losesIndexes = local.contains {
+            NodeIndexes.mayHaveRecords(in: $0.family, before: $0.end)
+        }
+        let dropped = try losesIndexes ? services.indexes.repairing(drop) : drop()
         if dropped > 0 {
             services.log.warn(
                 "dropped corrupt blocks of hints or Merkle trees; anti-entropy repairs the loss",

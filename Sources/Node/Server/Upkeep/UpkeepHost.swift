@@ -5,6 +5,7 @@ internal import MartletMembership
 internal import MartletPlacement
 internal import MartletPlatform
 internal import MartletRecords
+internal import MartletSearch
 internal import MartletSettings
 internal import MartletStorage
 
@@ -30,6 +31,7 @@ protocol UpkeepServices: AnyObject, Sendable {
     var log: Log { get }
     var nodeID: UniqueID { get }
     var storage: any StorageEngine { get }
+    var indexes: NodeIndexes { get }
     var clock: SharedClock { get }
     var reachability: Reachability { get }
     /// Whether no partition is withheld as unverified.

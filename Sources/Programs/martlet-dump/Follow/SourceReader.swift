@@ -49,7 +49,9 @@ struct SourceReader {
         _ = try connection.callIfAllowed("CLIENT", "NO-TOUCH", "ON")
     }
 
-    static func supports(type: String) -> Bool { type == "none" || lengthCommands[type] != nil }
+    static func supports(type: String) -> Bool {
+        type == "none" || type == DocumentValue.typeName || lengthCommands[type] != nil
+    }
 
     /// Passes the readings to `take` in the order of the keys, a pipeline at a time.
     func read(
@@ -175,6 +177,9 @@ struct SourceReader {
 
     private func readParts(_ key: [UInt8], size: Int) async throws -> Contents {
         let (type, partSize) = (try types(of: [key])[0], try connection.budget().pipelineSizeMax)
+        guard type != DocumentValue.typeName else {
+            return .unsupported("a JSON document that is too large to read at once")
+        }
         guard let command = Self.lengthCommands[type] else {
             return type == "none" ? .absent : .unsupported("module type \(type)")
         }

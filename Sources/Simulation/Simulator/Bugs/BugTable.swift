@@ -114,6 +114,40 @@ extension InjectedBug {
             Row(
                 "the locks of keys that a transaction has read are not confirmed",
                 test: "ProposalTests")
+        case .indexesMissMerges:
+            Row("merges do not update the indexes", .indexes, seeds: 30, needs: [.searches])
+        case .indexesOutliveStreams:
+            Row(
+                "an index stays complete although its partition is dropped or streamed", .indexes,
+                seeds: 300, needs: [.searches])
+        case .backfillsOverStores:
+            Row(
+                "a backfill overwrites the row of a key that was stored meanwhile", .indexes,
+                seeds: 1000, needs: [.searches])
+        case .indexesLate:
+            Row(
+                "indexes are updated after a write is acknowledged", [.queriesExact], seeds: 300,
+                needs: [.searches])
+        case .queriesOneReplica:
+            Row(
+                "a query asks one replica of each partition", [.queriesExact], seeds: 300,
+                needs: [.searches])
+        case .comparesOnlyMatches:
+            Row(
+                "replicas compare only the keys that match the whole query", [.queriesExact],
+                seeds: 3000, needs: [.searches, .racingWrites], faults: [.loss, .oneWayCut])
+        case .keepsBestBeforeChecking:
+            Row(
+                "a lead keeps its best keys before they are checked", [.queriesExact], seeds: 1000,
+                needs: [.searches])
+        case .indexesIncrementsByValue:
+            Row(
+                "an incremented field is found only by each replica's own sum", [.queriesExact],
+                seeds: 3000, needs: [.searches, .racingWrites], faults: [.loss, .oneWayCut])
+        case .replacesDocuments:
+            Row(
+                "a write to one member replaces the whole document", [.queriesExact], seeds: 300,
+                needs: [.searches, .racingWrites])
         case .readsPassMajorityLocks:
             Row("a replica serves reads under a transaction's lock", test: "ProposalTests")
         case .locksDifferingCopy:
@@ -860,6 +894,7 @@ extension [Rule] {
         .hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge,
     ]
     fileprivate static let trees: Self = [.treesMatchData, .equalRoots]
+    fileprivate static let indexes: Self = [.indexesMatchData, .queriesExact]
     fileprivate static let reads: Self = [.monotonicReads, .plainCommands]
     fileprivate static let order: Self = [.plainCommands, .connectionOrder]
     fileprivate static let dots: Self = [

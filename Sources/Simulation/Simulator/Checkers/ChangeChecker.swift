@@ -64,7 +64,8 @@ final class ChangeChecker: Checker {
                 scene.fail(self, "this was accepted and is in no topology: \(change)")
             case .join, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer, .split,
                 .replicate, .finalize, .setUser, .deleteUsers, .setDatabase, .setBound,
-                .startFollowing, .stopFollowing, .region, .setChangePolicy:
+                .startFollowing, .stopFollowing, .region, .setChangePolicy, .createIndex,
+                .dropIndexes:
                 break
             }
         }

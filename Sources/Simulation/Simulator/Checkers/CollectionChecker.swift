@@ -48,7 +48,7 @@ final class CollectionChecker: Checker {
             case .sortedSet: .sortedSetsMerge
             case .list: .listsMerge
             case .hyperLogLog: .hyperLogLogsMerge
-            case .stream: fatalError("streams are not drawn")
+            case .stream, .document: fatalError("streams and documents are not drawn")
             }
     }
 
@@ -283,7 +283,7 @@ final class CollectionChecker: Checker {
 
     private static func elements(of value: Value?) -> [[UInt8]] {
         switch value {
-        case nil, .string, .stream: []
+        case nil, .string, .stream, .document: []
         case .hash(let fields): fields.map(\.name)
         case .set(let members), .list(let members): members
         case .sortedSet(let members): members.map(\.member)

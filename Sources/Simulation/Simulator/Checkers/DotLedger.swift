@@ -308,9 +308,9 @@ struct DotLedger {
 }
 
 extension ObjectKey {
-    /// Whether transactions or partition logs may write the key. A simulation keeps them out of
-    /// database 0, and its `History` has only that database.
-    var mayBeStaged: Bool { database != .zero }
+    /// Whether transactions or partition logs may write the key. A simulation keeps them to the
+    /// keys of a `KeyGroup`, which its `History` does not have.
+    var mayBeStaged: Bool { database != .zero || bytes.first == UInt8(ascii: "~") }
 }
 
 extension Object {

@@ -50,6 +50,8 @@ enum Rule: String, CaseIterable, Sendable {
     case keysCounted = "keys counted"
     case hintsDelivered = "hints delivered"
     case jobsWhole = "jobs complete"
+    case queriesExact = "queries exact"
+    case indexesMatchData = "indexes match data"
     case locksInTime = "locks in time"
     case waitersServed = "waiters served"
     case jobsDeliveredOnce = "jobs delivered once"

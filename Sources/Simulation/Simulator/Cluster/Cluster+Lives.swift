@@ -7,6 +7,7 @@ internal import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
+internal import MartletSearch
 internal import MartletSessions
 
 /// Starts and ends of nodes.
@@ -57,9 +58,12 @@ extension Cluster {
         let journals = FoundJournals(
             states.records, isDamaged: false, wasUnclean: self[index].wasUnclean,
             boot: self[index].boot)
+        let indexes = NodeIndexes(SimulatedIndexes(machine: self[index]), limits: options.queries)
         let shards = (0..<self[index].shards).map { shard in
             settings.shard = shard
-            var plane = DataPlane(settings: settings, topology: topology, journals: journals)
+            var plane = DataPlane(
+                settings: settings, topology: topology, journals: journals,
+                indexer: ShardIndexes(indexes, topology, shard: shard, of: settings.shards))
             plane.admission.waitNsMax = UInt64(options.waitMsMax) * 1_000_000
             return Process.Shard(
                 plane: plane, topology: topology, rules: rules(of: topology),
@@ -70,7 +74,7 @@ extension Cluster {
         epochs.note(topology, atNs: timeNs)
         recover(index, topology)
         self[index].process = Process(
-            shards: shards,
+            shards: shards, indexes: indexes,
             control: ControlPlane(
                 id: self[index].description.id, topology: topology, consensus: facts.consensus,
                 promise: facts.promise, seed: random.next(), settings: options.control),

@@ -5,6 +5,7 @@ internal import MartletEssentials
 internal import MartletJobs
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletSearch
 internal import MartletSessions
 
 /// What a simulated cluster is like.
@@ -45,6 +46,7 @@ struct ClusterOptions {
     var valueSizeMax = 16 << 20
     /// Of each shard; nil for the engine's own.
     var bounds = Bounds()
+    var queries = QueryLimits()
     var jobs = JobSettings()
     /// What a record costs a job's worker.
     var jobRecordNs: UInt64 = 0

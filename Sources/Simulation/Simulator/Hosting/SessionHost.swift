@@ -7,6 +7,7 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletSearch
 internal import MartletSessions
 
 /// Connects the sessions of one loop to its simulated shard, as the server's `Shard` does.
@@ -23,6 +24,9 @@ final class SessionHost: ClientHost {
         interpreter: CommandScripts(loop), settings: cluster.options.sessionSettings,
         rules: state.rules, start: start,
         random: SeededRandom(seed: cluster.options.seed ^ start.at.monotonicNs))
+
+    private(set) lazy var queries: any QueryService = SearchService(
+        LoopQueries(cluster, process, place), process.indexes)
 
     /// By the index of their session. Looked up and never iterated.
     private var connections: [Int: ClientConnection] = [:]

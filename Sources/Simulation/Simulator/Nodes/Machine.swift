@@ -7,6 +7,7 @@ internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
+internal import MartletSearch
 
 /// One node of a cluster: a disk, clocks, and, while it runs, a process.
 final class Machine {
@@ -225,6 +226,7 @@ final class Process {
     }
 
     var shards: [Shard]
+    let indexes: NodeIndexes
     var control: ControlPlane
     var detector: FailureDetector
     var book: AddressBook
@@ -248,10 +250,12 @@ final class Process {
     var isSyncing = false
 
     init(
-        shards: [Shard], control: ControlPlane, detector: FailureDetector, clock: CommonClock,
+        shards: [Shard], indexes: NodeIndexes, control: ControlPlane, detector: FailureDetector,
+        clock: CommonClock,
         book: AddressBook
     ) {
         self.shards = shards
+        self.indexes = indexes
         self.control = control
         self.detector = detector
         self.clock = clock

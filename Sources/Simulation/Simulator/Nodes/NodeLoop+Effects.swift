@@ -169,6 +169,7 @@ extension NodeLoop {
             cluster[index].disk.records.cells.fill(&assembling)
             result = assembling.result(isRead: true)
         case .readPages(let work, _): result = work()
+        case .index(let work): result = .indexed(work())
         case .load(var loading):
             if ingest(loading.sift(step: {}).flatMap(\.records)) { result = loading.result }
         case .loadFile(let loading):

@@ -65,6 +65,8 @@ enum Need: Sendable {
     case atomicity
     /// Only cluster-wide jobs and their writers; jobs that read one replica.
     case jobs, fastJobs
+    /// Only queries of indexes and their writers; all of them on `available` keys.
+    case searches, racingWrites
 }
 
 extension Cluster.Options {

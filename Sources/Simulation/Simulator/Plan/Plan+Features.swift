@@ -5,6 +5,7 @@ internal import MartletEssentials
 internal import MartletJobs
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletSearch
 
 /// The feature level, the modes and the workloads of a run.
 extension Plan {
@@ -37,6 +38,16 @@ extension Plan {
             workloads?.mayTrimChanges = true
         }
         if spec.needs.contains(.changes) { workloads?.followsChanges = true }
+    }
+
+    /// From a generator of its own, too.
+    mutating func drawSearches() {
+        var apart = SeededRandom(seed: options.seed ^ 0x7365_6172_6368)
+        if spec.isFullMix, apart.oneIn(2) { workloads?.features.append(.searches) }
+        options.queries.pageCountMax = apart.pick([1, 3, 1000])
+        options.queries.postingsMax = apart.pick([2, 1000, 1000])
+        options.queries.scannedMax = apart.pick([0, 1000])
+        options.queries.chunkCostMax = apart.pick([1, 500, .max])
     }
 
     private mutating func addWorkloads(_ random: inout SeededRandom) {
@@ -89,7 +100,8 @@ extension Plan {
         let features =
             spec.features
             ?? (needs.contains(.jobs) ? [.jobs] : Array(pool.shuffled(using: &random).prefix(2)))
-        workloads?.features = features
+        workloads?.features = needs.contains(.searches) ? [.searches] : features
+        if needs.contains(.racingWrites) { workloads?.modes = [.available] }
         workloads?.hasFastJobs = needs.contains(.fastJobs)
         if needs.contains(.races) {
             drawRaces(mayCrash: !needs.contains(.oneReplica), &random)

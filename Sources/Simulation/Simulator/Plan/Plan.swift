@@ -94,6 +94,7 @@ struct Plan {
         }
         drawRegions()
         drawConsumer()
+        drawSearches()
         if hasCollections { options.featureLevel = .highest }
         if spec.needs.contains(.arbiters) { options.featureLevel = .fourth }
         if spec.needs.contains(.emptyCluster) { reshapesWhenEmpty = true }

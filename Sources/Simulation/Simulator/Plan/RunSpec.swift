@@ -4,7 +4,7 @@ internal import MartletInjection
 public struct RunSpec: Sendable {
     /// Limits runs to one area. The raw value is the flag of `martlet-sim`.
     public enum Emphasis: String, CaseIterable, Sendable {
-        case races, stalls, linearizable, atomicity, queries, regions
+        case races, stalls, linearizable, atomicity, queries, indexes, regions
     }
 
     /// Whether every run is a long one. Otherwise the seed decides.
@@ -29,6 +29,7 @@ public struct RunSpec: Sendable {
         case .linearizable: needs = [.logs]
         case .atomicity: needs = [.atomicity]
         case .queries: needs = [.jobs]
+        case .indexes: needs = [.searches]
         case .regions: forcesRegions = true
         case nil: break
         }
@@ -38,7 +39,7 @@ public struct RunSpec: Sendable {
     var isFullMix: Bool { !isBugSearch && needs.isEmpty }
 
     var hasEmphasis: Bool {
-        [.races, .stalls, .logs, .jobs, .atomicity].contains(where: needs.contains)
+        [.races, .stalls, .logs, .jobs, .searches, .atomicity].contains(where: needs.contains)
     }
 
     /// One seed in so many gives a long run.
@@ -55,6 +56,7 @@ public struct RunSpec: Sendable {
         case 1: spec.needs = [.logs]
         case 2: spec.needs = [.atomicity]
         case 3 where seed % 3 == 0: spec.needs = [.jobs]
+        case 3 where seed % 3 == 1: spec.needs = [.searches]
         case 4 where !spec.isLong, 5 where !spec.isLong && seed % 2 == 0: spec.needs = [.stalls]
         default: break
         }

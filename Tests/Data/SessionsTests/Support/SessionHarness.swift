@@ -134,6 +134,7 @@ final class SessionHarness: ClientHost {
     let topology: Topology
     let isEpochConfirmed = true
     let clockDefect: String? = nil
+    let queries: any QueryService = NoQueries()
     var now: Now { loop.now }
 
     func canReach(_ node: NodeNumber) -> Bool { true }
@@ -170,4 +171,16 @@ final class SessionHarness: ClientHost {
     func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void) {
         done("the harness has no control plane")
     }
+}
+
+private final class NoQueries: QueryService {
+    private let reason = "ERR the harness has no indexes"
+
+    func definition(_: [[UInt8]], token: UInt64) throws(CommandFailure) -> IndexDefinition {
+        throw CommandFailure(reason)
+    }
+
+    func search(_: QueryCall, done: @escaping (Reply) -> Void) { done(.error(reason)) }
+    func describe(_: QueryCall, done: @escaping (Reply) -> Void) { done(.error(reason)) }
+    func serve(_: [[UInt8]], done: @escaping (Reply) -> Void) -> Bool { false }
 }

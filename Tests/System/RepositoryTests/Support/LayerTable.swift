@@ -2,12 +2,13 @@
 struct LayerTable {
     /// Lowest first. A target may import the targets listed before it.
     let pure = [
-        "Essentials", "HashSlots", "Hashing", "Histories", "Injection", "MartletBuild",
-        "Backups", "Causality", "Placement", "RESP", "PeerProtocol", "Objects", "Records", "RDB",
+        "Essentials", "HashSlots", "Hashing", "Histories", "Injection", "Kernels", "MartletBuild",
+        "Backups", "Causality", "Documents", "Placement", "RESP", "PeerProtocol", "Objects",
+        "Records", "RDB",
         "ScriptInterface",
         "AntiEntropy", "Commands", "Consensus", "Membership", "Replication", "AccessControl",
-        "Following",
-        "ControlPlane", "EngineInterface", "Jobs", "Sessions", "Engine",
+        "Following", "Query",
+        "ControlPlane", "EngineInterface", "Jobs", "Sessions", "Engine", "Search",
     ]
     /// The wrappers of C libraries. Only the shell imports them.
     let edges = ["Platform", "Storage", "TLS"]

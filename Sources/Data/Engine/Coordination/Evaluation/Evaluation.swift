@@ -134,7 +134,9 @@ enum Evaluator {
                     .reply(outcome.reply, isFound: input.exists), request, on: cached.object,
                     &context)
             }
-            if mutation.writesCollection, let refusal = refusalOfCollections(context) {
+            if mutation.writesCollection,
+                let refusal = refusalOfCollections(isDocument: mutation.writesDocument, context)
+            {
                 return .reply(refusal)
             }
             evaluation = .write(outcome.reply, .plain(mutation))

@@ -50,10 +50,15 @@ extension Evaluator {
         return evaluation
     }
 
-    /// The error for storing a collection; nil if the feature level allows it. Sessions refuse the
-    /// types' own commands, but `RESTORE` and `DIMPORT` get this far.
-    static func refusalOfCollections(_ context: ShardContext) -> Reply? {
+    /// The error for storing a collection or a document; nil if the feature level allows it.
+    /// Sessions refuse the types' own commands, but `RESTORE` and `DIMPORT` get this far.
+    static func refusalOfCollections(isDocument: @autoclosure () -> Bool, _ context: ShardContext)
+        -> Reply?
+    {
         let level = context.routing.featureLevel
+        if level < .documents, isDocument() {
+            return .error("ERR " + FeatureLevel.documents.refusal(of: "a JSON document", at: level))
+        }
         guard level < .collections else { return nil }
         return .error(
             "ERR " + FeatureLevel.collections.refusal(of: "a value other than a string", at: level))

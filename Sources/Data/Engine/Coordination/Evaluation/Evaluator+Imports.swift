@@ -34,7 +34,9 @@ extension Evaluator {
         guard var incoming = decoded, incoming.isLive(nowMs: nowMs) else {
             return .reply(Self.unfit)
         }
-        if incoming.needsCollections, let refusal = refusalOfCollections(context) {
+        if incoming.needsCollections,
+            let refusal = refusalOfCollections(isDocument: incoming.holdsDocument, context)
+        {
             return .reply(refusal)
         }
         let present = shown?.object ?? store.copy(of: handle)
@@ -43,7 +45,8 @@ extension Evaluator {
             return .reply(Self.unfit)
         }
         if present.stands(for: incoming, nowMs: nowMs) { return .reply(Self.kept) }
-        if isWithinBounds(incoming, context),
+        // Only ordinary writes check the JSON of a document.
+        if !incoming.holdsDocument, isWithinBounds(incoming, context),
             areDotsNew(incoming, present, handle: handle, &store, &context)
         {
             let latest = max(incoming.latestStamp, present.latestStamp)

@@ -132,7 +132,7 @@ struct CorruptionRepair: MaintenanceJob {
             // Loading it corrects the timestamps.
             _ = KeyLoad.begin(key, task: PurgeParticipant.expiryTask, &store, &context)
         case .suspectTree(let partition): store.trees.each { $0.suspect(partition, context) }
-        case .recordsLost(let partition): store.noteRecordsLost(partition, context)
+        case .recordsLost(let partition): store.noteRecordsLost(partition, &context)
         }
     }
 

@@ -163,7 +163,7 @@ struct Rebalance: MaintenanceJob {
         case .packed(let token, let chunk, let next):
             source.finish(token, chunk, next: next, &context)
         case .loaded(let token, let tally): incoming.finishIngest(token, tally, &store, &context)
-        case .assembled, .prefetched, .copyStep, .precomputed, .released:
+        case .assembled, .prefetched, .copyStep, .precomputed, .indexed, .released:
             fatalError("a load has been reported to a stream")
         }
     }

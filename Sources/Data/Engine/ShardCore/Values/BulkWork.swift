@@ -1,3 +1,4 @@
+public import MartletEngineInterface
 internal import MartletHashing
 internal import MartletMembership
 internal import MartletObjects
@@ -12,6 +13,8 @@ public enum BulkWork: Sendable {
     case assemble(Assembling)
     /// Something that reads pages, and so may wait for the disk.
     case readPages(@Sendable () -> BulkResult, otherwise: BulkResult)
+    /// A step of a backfill or a sweep.
+    case index(IndexWork)
 }
 
 /// What a worker reports of its `BulkWork`.
@@ -27,6 +30,8 @@ public enum BulkResult: Sendable {
     case prefetched(command: UInt64)
     indirect case copyStep(CopyStep)
     indirect case precomputed(Precomputed)
+    /// Nil if the work has failed.
+    indirect case indexed(IndexChunk?)
     /// Memory was freed.
     case released
 }
@@ -51,6 +56,7 @@ extension BulkWork {
         case .loadFile(let loading): .loaded(token: loading.token, nil)
         case .assemble(let assembling): .assembled(token: assembling.token, .overloaded)
         case .readPages(_, let failure): failure
+        case .index: .indexed(nil)
         }
     }
 }

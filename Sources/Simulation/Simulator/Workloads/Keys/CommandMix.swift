@@ -32,7 +32,7 @@ struct CommandMix: ExpressibleByStringLiteral {
         case .sortedSet: "ZRANGE K 0 -1; 3 ZREM K -; ZADD K % -; 4 ZADD K % +"
         case .list: "2 LRANGE K 0 -1; 3 LPOP K; 3 LREM K 0 -; 4 LPUSH K +; 8 RPUSH K +"
         case .hyperLogLog: "STRLEN K; PFADD K -; 8 PFADD K +"
-        case .stream: fatalError("only sessions' workloads use streams")
+        case .stream, .document: fatalError("only sessions' workloads use \(type)s")
         }
     }
 

@@ -26,10 +26,12 @@ enum Feature: String, CaseIterable {
     case backlogs
     /// Increments of one key.
     case counters
+    /// Queries of an index beside writes to its hashes or documents.
+    case searches
 
     /// These take little time and few keys, so the full mix adds them to the workloads it draws.
     static let extras: [Feature] = [.fieldTTLs, .channels, .backlogs]
-    static let mains = allCases.filter { !extras.contains($0) && $0 != .counters }
+    static let mains = allCases.filter { !(extras + [.counters, .searches]).contains($0) }
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
     ///
@@ -96,7 +98,7 @@ enum Feature: String, CaseIterable {
         case .counters: ["INCR X", "INCR X", "INCR X", "GET X"]
         case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
         // Each of these is a `Routine`.
-        case .leases, .waiters, .jobs, .caches, .fieldTTLs, .channels, .backlogs: []
+        case .leases, .waiters, .jobs, .caches, .fieldTTLs, .channels, .backlogs, .searches: []
         }
     }
 
@@ -107,7 +109,7 @@ enum Feature: String, CaseIterable {
             ["GET", key]
         case .queues, .leases, .waiters, .backlogs: ["LRANGE", key, "0", "-1"]
         case .sets, .pairs: ["SMEMBERS", key]
-        case .caches: ["DUMP", key]
+        case .caches, .searches: ["DUMP", key]
         case .hashes: ["HVALS", key]
         case .fieldTTLs: ["HKEYS", key]
         case .streams: ["XLEN", key]

@@ -26,8 +26,8 @@ struct GroupChecker {
         case .caches: return checkCache(group)
         case .fieldTTLs: return checkFields(group, excuses)
         case .backlogs: return checkBacklog(group)
-        // `Channels` checks its messages itself.
-        case .channels: return
+        // Their routines check them.
+        case .channels, .searches: return
         case .queues: checkElements(group)
         case .pairs: checkPairs(group, excuses)
         case .transfers: checkSums(group, excuses)

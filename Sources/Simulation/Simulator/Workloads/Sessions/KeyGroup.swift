@@ -37,12 +37,17 @@ final class KeyGroup {
         }
         let prefix = "\(Self.prefix(of: mode))\(name):"
         keys =
-            feature == .jobs ? (0..<24).map { "\(prefix)\($0)/" } : (0..<3).map { "\(prefix)\($0)" }
+            feature == .jobs
+            ? (0..<24).map { "\(prefix)\($0)/" }
+            : (0..<(feature == .searches ? 8 : 3)).map { "\(prefix)\($0)" }
     }
 
     static func prefix(of mode: ConsistencyMode) -> String { "~" + mode.rawValue.prefix(1) }
 
-    var objectKeys: [ObjectKey] { keys.map { ObjectKey(Array($0.utf8), in: Self.database) } }
+    /// Only database 0 has indexes.
+    var objectKeys: [ObjectKey] {
+        keys.map { ObjectKey(Array($0.utf8), in: feature == .searches ? .zero : Self.database) }
+    }
 
     /// See `Call.ticks`.
     func tick() -> UInt64 {

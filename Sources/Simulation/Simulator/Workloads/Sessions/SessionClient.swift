@@ -2,14 +2,20 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// A client that makes one `Call` or pipeline at a time, and reconnects to any node.
 final class SessionClient {
     private unowned let scene: Scene
     private var cluster: Cluster { scene.cluster }
     private var connection: ClientConnection?
+    private let database: Database
+    /// Whether all its quorums are of primaries.
+    var isOnPrimaries = false
 
-    init(_ scene: Scene) { self.scene = scene }
+    init(_ scene: Scene, database: Database = KeyGroup.database) {
+        (self.scene, self.database) = (scene, database)
+    }
 
     var isBusy: Bool { connection?.isBusy == true }
 
@@ -37,8 +43,9 @@ final class SessionClient {
         (wanted.quorums.r, wanted.quorums.w) = (
             .quorum, cluster.options.regions?.sessionWrites ?? .quorum
         )
+        if isOnPrimaries { (wanted.quorums.pr, wanted.quorums.pw) = (.quorum, .quorum) }
         connection = cluster.connect(to: node, loop: loop, wanted, isObserved: false)
-        send([["SELECT", "\(KeyGroup.database)"]]) { [unowned self] in
+        send([["SELECT", "\(database)"]]) { [unowned self] in
             if $0 == .ok { ready() } else { disconnect() }
         }
     }

@@ -67,7 +67,7 @@ final class SessionWorkloads: Workload {
             (.leases, Leases(scene)), (.waiters, Waiters(scene)),
             (.jobs, Queries(scene, isFast: plan.hasFastJobs)),
             (.caches, Caches(scene, modes: plan.modes)), (.fieldTTLs, FieldTTLs(scene)),
-            (.channels, Channels(scene)), (.backlogs, Backlog(scene)),
+            (.channels, Channels(scene)), (.backlogs, Backlog(scene)), (.searches, Searches(scene)),
         ]
         routines = all.filter { plan.features.contains($0.feature) }
     }
@@ -210,7 +210,7 @@ final class SessionWorkloads: Workload {
         for (feature, routine) in routines where !wait(until: { routine.isServed(&random) }) {
             scene.fail(.availability, "\(feature.rawValue) are not served")
         }
-        for group in groups where group.feature != .jobs {
+        for group in groups where group.feature != .jobs && group.feature != .searches {
             let hasOneKey = group.feature.requests.isEmpty && group.feature != .caches
             for key in group.keys.prefix(hasOneKey ? 1 : .max) {
                 var call: Call?
@@ -232,7 +232,7 @@ final class SessionWorkloads: Workload {
                 group.contents.append(reply.strings)
             }
         }
-        consumer?.check(groups)
+        consumer?.check(groups.filter { $0.feature != .searches })
     }
 
     func check() {

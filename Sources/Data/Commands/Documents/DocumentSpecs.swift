@@ -1,0 +1,88 @@
+internal import MartletDocuments
+internal import MartletRESP
+
+/// `JSON.*`, as in RedisJSON.
+enum DocumentSpecs {
+    static let all: [CommandSpec] = [
+        write("set", -4, .update, "Set a value of a document", DocumentWrites.set),
+        write("merge", 4, .update, "Apply a merge patch to a value", DocumentWrites.merge),
+        read("get", -2, "Get values of a document as JSON", DocumentReads.get),
+        CommandSpec(
+            "json.mget", arity: -3, group: .json, since: "1.0.0", flags: [.readonly],
+            categories: [.read, .json, .slow],
+            keys: [KeySpec(from: 1, last: -2, step: 1, [.readOnly, .access])],
+            complexity: "O(N) for N keys", summary: "Get one path of several documents",
+            run: .plan(MultiDocumentGet.init)),
+        CommandSpec(
+            "json.mset", arity: -4, group: .json, since: "2.6.0", flags: [.write, .denyoom],
+            categories: [.write, .json, .slow],
+            keys: [KeySpec(from: 1, last: -1, step: 3, [.readWrite, .update])],
+            complexity: "O(N) for N keys", summary: "Set values of several documents, all or none",
+            run: .plan(MultiDocumentSet.init)),
+        write("del", -2, .delete, "Remove values, or the document", DocumentWrites.delete),
+        write("forget", -2, .delete, "The same as JSON.DEL", DocumentWrites.delete),
+        write("clear", -2, .delete, "Empty containers and zero numbers", DocumentWrites.clear),
+        read("type", -2, "Get the types of values", DocumentReads.type),
+        write("numincrby", 4, [.access, .update], "Add to numbers", DocumentUpdates.increment),
+        write("nummultby", 4, [.access, .update], "Multiply numbers", DocumentUpdates.multiply),
+        write("toggle", -2, [.access, .update], "Negate Booleans", DocumentUpdates.toggle),
+        write("strappend", -3, .insert, "Append to strings", DocumentUpdates.appendToString),
+        read("strlen", -2, "Get the sizes of strings", DocumentReads.length(of: .string)),
+        write("arrappend", -4, .insert, "Append elements to arrays", DocumentUpdates.append),
+        write("arrinsert", -5, .insert, "Insert elements into arrays", DocumentUpdates.insert),
+        write("arrpop", -2, [.access, .delete], "Pop an element of arrays", DocumentUpdates.pop),
+        write(
+            "arrtrim", 5, .delete, "Keep a range of the elements of arrays", DocumentUpdates.trim),
+        read("arrindex", -4, "Find an element in arrays", DocumentReads.index),
+        read("arrlen", -2, "Count the elements of arrays", DocumentReads.length(of: .array)),
+        read("objkeys", -2, "List the member names of objects", DocumentReads.keys),
+        read("objlen", -2, "Count the members of objects", DocumentReads.length(of: .object)),
+        read("resp", -2, "Get values of a document as RESP", DocumentReads.resp),
+        CommandSpec(
+            "json.debug", arity: -2, group: .json, since: "1.0.0", flags: [],
+            categories: [.json, .slow], complexity: "Depends on subcommand.",
+            summary: "A container for commands that inspect documents",
+            subcommands: [
+                read("debug|memory", -3, key: 2, "Get the sizes of values", DocumentReads.memory),
+                CommandSpec(
+                    "json.debug|help", arity: 2, group: .json, since: "1.0.0",
+                    flags: [.loading, .stale], categories: [.json, .slow], complexity: "O(1)",
+                    summary: "Show helpful text about the different subcommands",
+                    run: .help("JSON.DEBUG", help)),
+            ]),
+        CommandSpec(
+            "martlet.json", arity: -5, group: .json, since: "0.4.0", flags: [.write, .denyoom],
+            categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .update])],
+            summary: "Check or set several values of a document", isInternal: true,
+            run: .key(DocumentWrites.setMany)),
+    ]
+
+    private static let complexity =
+        "O(N) in the size of the top-level members that the path reaches"
+
+    private static func read(
+        _ name: String, _ arity: Int, key: Int = 1, _ summary: String,
+        _ parser: @escaping CommandImplementation.KeyParser
+    ) -> CommandSpec {
+        CommandSpec(
+            "json." + name, arity: arity, group: .json, since: "1.0.0", flags: [.readonly],
+            categories: [.read, .json, .slow], keys: [KeySpec(at: key, [.readOnly, .access])],
+            complexity: complexity, summary: summary, run: .key(parser))
+    }
+
+    private static func write(
+        _ name: String, _ arity: Int, _ access: KeyAccess, _ summary: String,
+        _ parser: @escaping CommandImplementation.KeyParser
+    ) -> CommandSpec {
+        CommandSpec(
+            "json." + name, arity: arity, group: .json, since: "1.0.0",
+            flags: access.contains(.delete) ? [.write] : [.write, .denyoom],
+            categories: [.write, .json, .slow], keys: [KeySpec(at: 1, access.union(.readWrite))],
+            complexity: complexity, summary: summary, run: .key(parser))
+    }
+
+    private static let help = """
+        MEMORY <key> [<path>]
+            Return the bytes that the values at <path> take as compact JSON.
+        """
+}

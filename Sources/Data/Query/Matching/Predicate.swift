@@ -1,0 +1,94 @@
+/// The condition of a query.
+public indirect enum Predicate: Sendable {
+    case everything
+    case nothing
+    /// The index of a `Leaf` of the query.
+    case leaf(Int)
+    case hasField(Int)
+    /// The key's vector is within the radius of the query's `VectorClause`.
+    case isNear
+    case all([Predicate])
+    case any([Predicate])
+    case not(Predicate)
+    /// Always true. Its terms count towards the score.
+    case optional(Predicate)
+}
+
+/// A condition that holds if one value of one of its fields passes a test.
+///
+/// After a merge each value is that of some replica, so that replica finds the key by the same
+/// leaf. No such thing holds for two leaves together.
+public struct Leaf: Sendable {
+    enum Test: Sendable {
+        /// See `Double.ordered`.
+        case numbers(ClosedRange<UInt64>)
+        /// Ascending.
+        case oneOf([[UInt8]])
+        /// Any form of a word, or only the word in a field with `NOSTEM`.
+        case word([UInt8], Stem)
+        case pattern(TermPattern)
+        /// Terms that follow each other.
+        case phrase([[UInt8]])
+    }
+
+    let fields: [Int]
+    let test: Test
+    /// Of its part of the score; 0 unless it is about text and outside a negation.
+    var weight = 0.0
+
+    public var isScored: Bool { weight > 0 }
+}
+
+/// What the forms of a word have in common.
+struct Stem: Sendable {
+    let bytes: [UInt8]
+    /// What all of them begin with, by which their postings are found.
+    let prefix: [UInt8]
+
+    /// Porter2 only removes the end of a word, apart from its last two letters: "dying" becomes
+    /// "die", "skies" "sky", and "sensibility" "sensibl".
+    init(_ stem: [UInt8]) {
+        let changeable = stem.dropFirst().suffix(2).reversed().prefix { "eily".utf8.contains($0) }
+        (bytes, prefix) = (stem, stem.dropLast(changeable.count))
+    }
+}
+
+/// A term with wildcards.
+struct TermPattern: Sendable {
+    enum Part: Sendable, Equatable {
+        case byte(UInt8)
+        case anyByte
+        case anyBytes
+    }
+
+    let parts: [Part]
+
+    /// What precedes the first wildcard.
+    var prefix: [UInt8] {
+        var bytes: [UInt8] = []
+        for part in parts {
+            guard case .byte(let byte) = part else { break }
+            bytes.append(byte)
+        }
+        return bytes
+    }
+
+    /// Only the last `anyBytes` that was met can still take more, so there is no recursion.
+    func matches(_ term: ArraySlice<UInt8>) -> Bool {
+        var (place, index) = (0, term.startIndex)
+        var star: (place: Int, index: Int)?
+        while index < term.endIndex {
+            let part = place < parts.count ? parts[place] : nil
+            if part == .anyBytes {
+                (place, star) = (place + 1, (place + 1, index))
+                if place == parts.count { return true }
+            } else if part == .anyByte || part == .byte(term[index]) {
+                (place, index) = (place + 1, index + 1)
+            } else {
+                guard let last = star else { return false }
+                (place, index, star) = (last.place, last.index + 1, (last.place, last.index + 1))
+            }
+        }
+        return parts[place...].allSatisfy { $0 == .anyBytes }
+    }
+}

@@ -1,0 +1,112 @@
+internal import MartletDocuments
+internal import MartletObjects
+public import MartletRESP
+
+/// What `FT.SEARCH` replies.
+extension SearchRequest {
+    /// The fields or top-level members that are needed to check a match and to show it; nil for
+    /// all.
+    public var sources: [[UInt8]]? {
+        guard showsContents else { return schema.sources }
+        guard !showsAll, var names = schema.sources else { return nil }
+        for output in outputs {
+            switch output.source {
+            case .distance: break
+            case .field(let name): names.append(name)
+            case .path(let path):
+                guard let member = path.member else { return nil }
+                names.append(member)
+            }
+        }
+        return names.distinct
+    }
+
+    /// The names and values of one result. Nil if they would exceed `sizeMax` bytes.
+    ///
+    /// - Parameter distance: nil for a key without a vector.
+    public func fields(of contents: KeyContents, distance: Float?, sizeMax: Int) -> [Reply]? {
+        guard showsContents else { return [] }
+        var (items, room) = ([Reply](), sizeMax)
+        for output in outputs {
+            let value: [UInt8]? =
+                switch output.source {
+                case .distance: distance.map(Self.text)
+                case .field(let name): contents.field(named: name)?.value
+                case .path(let path): text(at: path, of: contents, sizeMax: room)
+                }
+            guard let value else { continue }
+            room -= value.count
+            guard room >= 0 else { return nil }
+            items += [.bulk(output.name), .bulk(value)]
+        }
+        guard showsAll else { return items }
+        if let document = contents.document {
+            let text = showsAllMatches ? "[".utf8 + document.bytes + "]".utf8 : document.bytes
+            return items + [.bulk("$"), .bulk(text)]
+        }
+        for field in contents.fields where field.name != outputs.first?.name {
+            items += [.bulk(field.name), .bulk(field.value)]
+        }
+        return items
+    }
+
+    private static func text(of distance: Float) -> [UInt8] {
+        let text = distance.description
+        return Array(text.utf8.dropLast(text.hasSuffix(".0") ? 2 : 0))
+    }
+
+    /// The first match, and a string without its quotes. It stops once it has more than `sizeMax`.
+    private func text(at path: JSONPath, of contents: KeyContents, sizeMax: Int) -> [UInt8]? {
+        guard let document = contents.document, let matches = contents.matches(of: path),
+            let first = matches.first
+        else { return nil }
+        if showsAllMatches {
+            var text: [UInt8] = []
+            for match in matches where text.count <= sizeMax {
+                text.append(text.isEmpty ? UInt8(ascii: "[") : UInt8(ascii: ","))
+                text += document.bytes[match]
+            }
+            return text + "]".utf8
+        }
+        return switch document.kind(of: first) {
+        case .null: nil
+        case .boolean: Array((document.bytes[first].first == UInt8(ascii: "t") ? "1" : "0").utf8)
+        case .string: document.string(first)
+        case .number, .array, .object: document[first]
+        }
+    }
+
+    /// One key of the page.
+    public struct Result: Sendable {
+        let key: [UInt8]
+        let score: Double
+        let fields: [Reply]
+
+        public init(key: [UInt8], score: Double, fields: [Reply]) {
+            (self.key, self.score, self.fields) = (key, score, fields)
+        }
+    }
+
+    public func reply(total: Int, _ results: [Result], in version: RESPVersion) -> Reply {
+        guard version == .three else {
+            var items = [Reply.integer(Int64(total))]
+            for result in results {
+                items.append(.bulk(result.key))
+                if showsScores { items.append(.double(result.score)) }
+                if showsContents { items.append(.array(result.fields)) }
+            }
+            return .array(items)
+        }
+        let entries = results.map { result -> Reply in
+            var items: [Reply] = [.simple("id"), .bulk(result.key)]
+            if showsScores { items += [.simple("score"), .double(result.score)] }
+            if showsContents { items += [.simple("extra_attributes"), .map(result.fields)] }
+            return .map(items + [.simple("values"), .array([])])
+        }
+        return .map([
+            .simple("attributes"), .array([]), .simple("format"), .simple("STRING"),
+            .simple("results"), .array(entries), .simple("total_results"), .integer(Int64(total)),
+            .simple("warning"), .array([]),
+        ])
+    }
+}

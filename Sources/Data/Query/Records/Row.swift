@@ -1,0 +1,141 @@
+internal import MartletEssentials
+internal import MartletHashing
+
+// All that an index knows of a key but its vectors. On disk. Never reorder or reuse.
+//
+//     u8      `Row.State`
+//     u64     the object's lasting fingerprint, little endian
+//     varint  when the key expires, in ms since 1970, or 0
+//     …       for each field of the schema:
+//       u8      `Row.Flags`
+//       varint  if it expires: when
+//       …       if it is present: its sort key and its values (varint length, bytes)
+//
+//     values of a NUMERIC field      each a u64 in the order of numbers, big endian
+//     of a TAG field                 each a varint length and the tag
+//     of a TEXT field                the same for each term, with an empty one between two texts
+//     of a VECTOR field              nothing
+
+/// Reads rows, one after the other, without allocating for each.
+public struct Row: Sendable {
+    public enum State: UInt8, Sendable {
+        case shown = 0
+        /// It matches nothing, but a merge may reveal it.
+        case hidden = 1
+        /// Only a read at the quorum can tell what the key holds.
+        case unreadable = 2
+    }
+
+    struct Flags: OptionSet, Sendable {
+        let rawValue: UInt8
+
+        static let present = Flags(rawValue: 1)
+        /// Its value cannot be indexed, which leaves the key out.
+        static let invalid = Flags(rawValue: 2)
+        /// The key is a candidate whenever the field drives a query: see `IndexableCells`.
+        static let uncertain = Flags(rawValue: 4)
+        static let expires = Flags(rawValue: 8)
+    }
+
+    struct Field: Sendable {
+        var flags: Flags = []
+        var deadlineMs = UInt64.max
+        var sortKey = 0..<0
+        var values = 0..<0
+    }
+
+    public private(set) var bytes: [UInt8] = []
+    public private(set) var state = State.unreadable
+    public private(set) var fingerprint: UInt64 = 0
+    private(set) var deadlineMs = UInt64.max
+    private(set) var fields: [Field]
+
+    public init(of schema: IndexSchema) {
+        fields = Array(repeating: Field(), count: schema.fields.count)
+    }
+
+    init(_ bytes: [UInt8], of schema: IndexSchema) {
+        self.init(of: schema)
+        self.bytes = bytes
+        parse()
+    }
+
+    /// A malformed record becomes an unreadable row.
+    public mutating func load(_ record: Span<UInt8>) {
+        bytes.removeAll(keepingCapacity: true)
+        bytes.append(copying: record)
+        parse()
+    }
+
+    /// The fingerprint of a record, unless it is unreadable.
+    public static func fingerprint(of record: Span<UInt8>) -> UInt64? {
+        guard record.count > 9, record[0] < State.unreadable.rawValue else { return nil }
+        var value: UInt64 = 0
+        for index in (1...8).reversed() { value = value << 8 | UInt64(record[index]) }
+        return value
+    }
+
+    private mutating func parse() {
+        var reader = ByteReader(bytes)
+        func readRange() throws(DecodingError) -> Range<Int> {
+            let size = try reader.readCount()
+            try reader.skip(size)
+            return reader.offset - size..<reader.offset
+        }
+        do throws(DecodingError) {
+            state = State(rawValue: try reader.readByte()) ?? .unreadable
+            fingerprint = try reader.readLittleEndian()
+            let ms = try reader.readVarint()
+            deadlineMs = ms == 0 ? .max : ms
+            for index in fields.indices {
+                var field = Field(flags: Flags(rawValue: try reader.readByte()))
+                if field.flags.contains(.expires) { field.deadlineMs = try reader.readVarint() }
+                if field.flags.contains(.present) {
+                    (field.sortKey, field.values) = (try readRange(), try readRange())
+                }
+                fields[index] = field
+            }
+        } catch {
+            state = .unreadable
+            for index in fields.indices { fields[index] = Field(flags: .uncertain) }
+        }
+    }
+
+    /// Whether `body` is true for one of the field's tags or terms, which it gets in order.
+    func containsTerm(in field: Int, where body: (Range<Int>) -> Bool) -> Bool {
+        var reader = ByteReader(bytes, in: fields[field].values)
+        while !reader.isAtEnd, let size = try? reader.readCount(), (try? reader.skip(size)) != nil {
+            if body(reader.offset - size..<reader.offset) { return true }
+        }
+        return false
+    }
+
+    /// The same for its numbers: see `Double.ordered`.
+    func containsNumber(in field: Int, where body: (UInt64) -> Bool) -> Bool {
+        var reader = ByteReader(bytes, in: fields[field].values)
+        while let number: UInt64 = try? reader.readBigEndian() {
+            if body(number) { return true }
+        }
+        return false
+    }
+
+    /// The terms in all text fields.
+    public func length(_ schema: IndexSchema) -> Int {
+        var count = 0
+        for field in fields.indices where schema.fields[field].isText {
+            _ = containsTerm(in: field) { _ in
+                count += 1
+                return false
+            }
+        }
+        return count
+    }
+}
+
+extension Double {
+    /// Sorts like the number. Both zeros have the same.
+    var ordered: UInt64 {
+        let bits = self == 0 ? 0 : bitPattern
+        return bits >> 63 == 1 ? ~bits : bits | 1 << 63
+    }
+}

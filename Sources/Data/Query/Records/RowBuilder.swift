@@ -1,0 +1,198 @@
+internal import MartletDocuments
+internal import MartletEssentials
+internal import MartletInjection
+internal import MartletObjects
+
+extension IndexSchema {
+    /// The row of a key with these contents.
+    public func row(of contents: KeyContents) -> Row {
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(128)
+        bytes.append(contents.state.rawValue)
+        bytes.appendLittleEndian(contents.fingerprint)
+        bytes.appendVarint(contents.deadlineMs ?? 0)
+        for (index, field) in fields.enumerated() {
+            var value = FieldValue(field, tokenizer)
+            value.read(contents)
+            if contents.uncertainFields >> index & 1 == 1 { value.flags.insert(.uncertain) }
+            if injected(.indexesIncrementsByValue) { value.flags.remove(.uncertain) }
+            value.encode(into: &bytes)
+        }
+        return Row(bytes, of: self)
+    }
+}
+
+/// One field of a row that is being made.
+private struct FieldValue {
+    /// Larger values cannot be indexed: the shard's loop would take too long to split them.
+    private static let sizeMax = 1 << 20
+    /// A field with more gets no postings, and is a candidate of every query that it drives.
+    private static let termsMax = 10_000
+    /// Keys that agree in so many bytes sort by their names.
+    private static let sortKeySizeMax = 256
+
+    private let field: IndexField
+    private let tokenizer: Tokenizer
+    var flags: Row.Flags = []
+    private var deadlineMs: UInt64?
+    private var sortKey: [UInt8] = []
+    private var values: [UInt8] = []
+    private var termCount = 0
+
+    init(_ field: IndexField, _ tokenizer: Tokenizer) {
+        (self.field, self.tokenizer) = (field, tokenizer)
+    }
+
+    mutating func read(_ contents: KeyContents) {
+        var isValid = true
+        if let path = field.path {
+            guard let document = contents.document else { return }
+            isValid = contents.matches(of: path).map { add($0, of: document) } ?? false
+        } else if let stored = contents.field(named: field.identifier) {
+            deadlineMs = stored.deadlineMs
+            isValid = stored.value.count <= Self.sizeMax && add(stored.value)
+        }
+        if !isValid { flags = .invalid }
+        if isValid, termCount > Self.termsMax { flags.insert(.uncertain) }
+    }
+
+    func encode(into bytes: inout [UInt8]) {
+        bytes.append(flags.union(deadlineMs == nil ? [] : .expires).rawValue)
+        if let deadlineMs { bytes.appendVarint(deadlineMs) }
+        guard flags.contains(.present) else { return }
+        bytes.appendSized(sortKey)
+        bytes.appendSized(field.has(.noIndex) ? [] : values)
+    }
+
+    /// Adds the value of a hash's field, or a string of a document.
+    private mutating func add(_ text: [UInt8]) -> Bool {
+        switch field.kind {
+        case .numeric:
+            guard let number = Int64(decimal: text).map(Double.init) ?? Double(text: text) else {
+                return false
+            }
+            add(number)
+        case .vector(let format):
+            flags.insert(.present)
+            return text.count == format.size
+        case .tag(let separator):
+            noteFirst(text)
+            let parts = separator.map {
+                text.split(separator: $0, omittingEmptySubsequences: false)
+            }
+            for tag in parts?.map(\.trimmed) ?? [text[...]]
+            where !tag.isEmpty || field.has(.indexEmpty) {
+                add(term: field.has(.caseSensitive) ? Array(tag) : Tokenizer.lowercased(tag))
+            }
+        case .text:
+            if flags.contains(.present) { add(term: []) }
+            noteFirst(text)
+            tokenizer.forEachTerm(in: text) { add(term: $0) }
+        }
+        return true
+    }
+
+    /// Adds what a path has matched. An array stands for its elements, and null for nothing.
+    private mutating func add(_ matches: [Range<Int>], of document: JSONText) -> Bool {
+        guard matches.reduce(0, { $0 + $1.count }) <= Self.sizeMax else { return false }
+        if let format = field.vectorFormat {
+            let count = document.forEachVector(in: matches, format) { _ in }
+            if count != 0 { flags.insert(.present) }
+            return count != nil
+        }
+        return matches.allSatisfy { match in
+            guard document.kind(of: match) == .array else { return add(match, of: document) }
+            return document.children(of: match).allSatisfy { add($0.value, of: document) }
+        }
+    }
+
+    private mutating func add(_ value: Range<Int>, of document: JSONText) -> Bool {
+        switch (document.kind(of: value), field.kind) {
+        case (.null, _): return true
+        case (.string, .tag), (.string, .text): return add(document.unescaped(value.inner))
+        case (.boolean, .tag): return add(document[value])
+        case (.number, .numeric):
+            add(document.number(value)?.value ?? 0)
+            return true
+        case (.boolean, _), (.number, _), (.string, _), (.array, _), (.object, _): return false
+        }
+    }
+
+    private mutating func add(_ number: Double) {
+        if flags.insert(.present).inserted { sortKey.appendBigEndian(number.ordered) }
+        values.appendBigEndian(number.ordered)
+        termCount += 1
+    }
+
+    private mutating func add(term: [UInt8]) {
+        values.appendSized(term)
+        termCount += 1
+    }
+
+    /// A key sorts by its first value.
+    private mutating func noteFirst(_ text: [UInt8]) {
+        guard flags.insert(.present).inserted else { return }
+        let start = text.prefix(Self.sortKeySizeMax)
+        let keepsCase =
+            !field.has(.sortable) || field.has(.unnormalized) || field.has(.caseSensitive)
+        sortKey = keepsCase ? Array(start) : Tokenizer.lowercased(start)
+    }
+}
+
+extension ArraySlice<UInt8> {
+    /// Without white space at either end.
+    var trimmed: ArraySlice<UInt8> {
+        func isSpace(_ byte: UInt8) -> Bool { byte == 0x20 || 0x09...0x0D ~= byte }
+        let rest = drop(while: isSpace)
+        return rest[..<(rest.lastIndex { !isSpace($0) }.map { $0 + 1 } ?? rest.startIndex)]
+    }
+}
+
+extension JSONText {
+    /// Visits the numbers of the vectors among a path's matches, each an array of numbers or of
+    /// such arrays. Returns the number of vectors; nil if a match is neither, nor null.
+    @discardableResult
+    fileprivate func forEachVector(
+        in matches: [Range<Int>], _ format: VectorFormat, _ body: (Range<Int>) -> Void
+    ) -> Int? {
+        var vectorCount = 0
+        for match in matches where kind(of: match) != .null {
+            guard kind(of: match) == .array else { return nil }
+            let isNested = kind(of: match.inner) == .array
+            for vector in isNested ? children(of: match).map(\.value) : [match] {
+                var count = 0
+                for element in children(of: vector) {
+                    guard kind(of: element.value) == .number else { return nil }
+                    body(element.value)
+                    count += 1
+                }
+                guard kind(of: vector) == .array, count == format.dimensions else { return nil }
+                vectorCount += 1
+            }
+        }
+        return vectorCount
+    }
+}
+
+extension KeyContents {
+    /// The vectors of a field that is present in their row, one after the other.
+    func vectors(of field: IndexField) -> [UInt8] {
+        guard let path = field.path else { return self.field(named: field.identifier)?.value ?? [] }
+        guard let document, let format = field.vectorFormat else { return [] }
+        var bytes: [UInt8] = []
+        bytes.reserveCapacity(format.size)
+        document.forEachVector(in: matches(of: path) ?? [], format) {
+            bytes.appendLittleEndian((document.float($0) ?? 0).bitPattern)
+        }
+        return bytes
+    }
+
+    /// Whether a field has the same text in both, which is much cheaper than `vectors(of:)`.
+    func hasValue(of field: IndexField, like other: KeyContents) -> Bool {
+        guard let path = field.path else { return vectors(of: field) == other.vectors(of: field) }
+        let texts = [self, other].map { contents in
+            contents.matches(of: path)?.map { contents.document?.bytes[$0] }
+        }
+        return texts[0] == texts[1]
+    }
+}

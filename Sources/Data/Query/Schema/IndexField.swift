@@ -1,0 +1,119 @@
+internal import MartletDocuments
+internal import MartletEssentials
+public import MartletRESP
+
+/// One field of an index's schema.
+public struct IndexField: Sendable {
+    public enum Kind: Sendable {
+        /// Without a separator, a value is one tag.
+        case tag(separator: UInt8?)
+        case numeric
+        case text(weight: Double)
+        case vector(VectorFormat)
+    }
+
+    /// An option without a value, in the order of `FT.INFO`.
+    enum Flag: String, CaseIterable {
+        case caseSensitive = "CASESENSITIVE"
+        case sortable = "SORTABLE"
+        case unnormalized = "UNF"
+        case noStem = "NOSTEM"
+        case noIndex = "NOINDEX"
+        /// Only reported: suffixes are matched without it.
+        case withSuffixTrie = "WITHSUFFIXTRIE"
+        case indexEmpty = "INDEXEMPTY"
+        /// Only reported: `ismissing` works without it.
+        case indexMissing = "INDEXMISSING"
+    }
+
+    /// The name of a hash's field, or a path.
+    public let identifier: [UInt8]
+    /// As queries call it.
+    public let name: [UInt8]
+    /// Nil in an index of hashes.
+    let path: JSONPath?
+    public private(set) var kind: Kind
+    private var flags: [Flag] = []
+
+    func has(_ flag: Flag) -> Bool { flags.contains(flag) }
+
+    var isText: Bool { if case .text = kind { true } else { false } }
+
+    var vectorFormat: VectorFormat? { if case .vector(let format) = kind { format } else { nil } }
+
+    public var typeName: String {
+        switch kind {
+        case .tag: "TAG"
+        case .numeric: "NUMERIC"
+        case .text: "TEXT"
+        case .vector: "VECTOR"
+        }
+    }
+
+    init(from reader: inout ArgumentReader, isJSON: Bool) throws(QueryError) {
+        identifier = try reader.value()
+        name = reader.skip("as") ? try reader.value() : identifier
+        path = isJSON ? try JSONPath(argument: identifier) : nil
+        // A field's value must not depend on two members, which could come from two replicas.
+        if path?.filtersByRoot == true { throw .unsupported("'$' in the filter of a field's path") }
+        switch reader.option() {
+        case "tag": kind = .tag(separator: isJSON ? nil : UInt8(ascii: ","))
+        case "numeric": kind = .numeric
+        case "text": kind = .text(weight: 1)
+        case "vector": kind = .vector(try VectorFormat(from: &reader))
+        case "geo", "geoshape": throw .unsupported("the field type \(reader.name)")
+        default: throw QueryError("field '\(name.shown)' needs TAG, NUMERIC, TEXT or VECTOR")
+        }
+        while try readOption(&reader) {}
+    }
+
+    /// Returns false if the next field begins.
+    private mutating func readOption(_ reader: inout ArgumentReader) throws(QueryError) -> Bool {
+        // A field may be called `weight`, and the one after a flag may be called `text`.
+        let isName = ["as", "tag", "numeric", "text", "vector"].contains(reader.peek(1))
+        if let flag = Flag.allCases.first(where: {
+            reader.skip(Keyword(stringLiteral: $0.rawValue))
+        }) {
+            flags.append(flag)
+        } else if isText, !isName, reader.skip("weight") {
+            kind = .text(weight: try reader.number())
+        } else if case .tag = kind, !isName, reader.skip("separator") {
+            let separator = try reader.value()
+            guard separator.count == 1 else { throw QueryError("SEPARATOR takes one character") }
+            kind = .tag(separator: separator[0])
+        } else if reader.skip("phonetic") {
+            throw .unsupported("PHONETIC")
+        } else {
+            return false
+        }
+        return true
+    }
+
+    /// Its entry among the `attributes` of `FT.INFO`.
+    public func description(in version: RESPVersion) -> Reply {
+        var items: [Reply] = [
+            .bulk("identifier"), .bulk(identifier), .bulk("attribute"), .bulk(name), .bulk("type"),
+            .bulk(typeName),
+        ]
+        switch kind {
+        case .tag(let separator):
+            items += [.bulk("SEPARATOR"), .bulk(separator.map { [$0] } ?? [])]
+        case .numeric: break
+        case .text(let weight): items += [.bulk("WEIGHT"), .double(weight)]
+        case .vector(let format): items += format.description
+        }
+        let names = Flag.allCases.filter(has).map { Reply.bulk($0.rawValue) }
+        return version == .two
+            ? .array(items + names) : .map(items + [.bulk("flags"), .array(names)])
+    }
+}
+
+extension JSONPath {
+    init(argument: [UInt8]) throws(QueryError) {
+        do {
+            try self.init(parsing: argument)
+        } catch {
+            throw QueryError("invalid JSON path '\(argument.shown)': \(error)")
+        }
+    }
+}

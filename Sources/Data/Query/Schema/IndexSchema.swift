@@ -1,0 +1,92 @@
+internal import MartletDocuments
+public import MartletRESP
+
+/// What `FT.CREATE` says about an index.
+///
+/// The topology stores the arguments, and every release parses them again. So what is accepted here
+/// must stay accepted, and give the same records.
+public struct IndexSchema: Sendable {
+    static let fieldsMax = 64
+    /// Each store of a key compares it with all of them.
+    private static let prefixesMax = 64
+
+    public private(set) var isJSON = false
+    public private(set) var prefixes: [[UInt8]] = [[]]
+    public private(set) var fields: [IndexField] = []
+    /// Multiplies the score of each match.
+    private(set) var score = 1.0
+    private(set) var tokenizer = Tokenizer.english
+    /// The top-level members or the fields of a hash that it reads, each once; nil for all.
+    public private(set) var sources: [[UInt8]]?
+    private var stopWords: [[UInt8]]?
+    /// Options that only save Redis memory.
+    private var options: [String] = []
+
+    /// - Parameter arguments: those after the index's name.
+    public init(_ arguments: [[UInt8]]) throws(QueryError) {
+        var reader = ArgumentReader(arguments[...])
+        while !reader.skip("schema") {
+            guard !reader.isAtEnd else { throw QueryError("FT.CREATE needs SCHEMA and its fields") }
+            try readOption(&reader)
+        }
+        repeat {
+            let field = try IndexField(from: &reader, isJSON: isJSON)
+            guard index(ofField: field.name) == nil else {
+                throw QueryError("Duplicate field in schema - \(field.name.shown)")
+            }
+            guard fields.count < Self.fieldsMax else {
+                throw QueryError("an index has at most \(Self.fieldsMax) fields")
+            }
+            fields.append(field)
+        } while !reader.isAtEnd
+        sources = isJSON ? fields.compactMap(\.path).members : fields.map(\.identifier).distinct
+    }
+
+    private mutating func readOption(_ reader: inout ArgumentReader) throws(QueryError) {
+        switch reader.option() {
+        case "on":
+            isJSON = reader.skip("json")
+            guard isJSON || reader.skip("hash") else { throw QueryError("ON takes HASH or JSON") }
+        case "prefix":
+            let given = Array(try reader.list())
+            guard given.count <= Self.prefixesMax else {
+                throw QueryError("an index has at most \(Self.prefixesMax) prefixes")
+            }
+            prefixes = given.isEmpty ? [[]] : given
+        case "score": score = try reader.number()
+        case "language": try reader.requireEnglish()
+        case "stopwords":
+            let words = try reader.list().map { Tokenizer.lowercased($0[...]) }
+            (stopWords, tokenizer) = (words, Tokenizer(stopWords: words))
+        case "nooffsets", "nohl", "nofields", "nofreqs", "maxtextfields":
+            options.append(reader.name)
+        case "filter", "language_field", "score_field", "payload_field", "temporary",
+            "skipinitialscan", "indexall":
+            throw .unsupported(reader.name)
+        default: throw QueryError("unknown option '\(reader.name)' of FT.CREATE")
+        }
+    }
+
+    func index(ofField name: [UInt8]) -> Int? { fields.firstIndex { $0.name == name } }
+
+    /// Names and values, for `FT.INFO`.
+    public func description(in version: RESPVersion) -> [Reply] {
+        let definition: [Reply] = [
+            .bulk("key_type"), .bulk(isJSON ? "JSON" : "HASH"), .bulk("prefixes"),
+            .array(prefixes.map(Reply.bulk)), .bulk("default_score"), .double(score),
+        ]
+        return [
+            .bulk("index_options"), .array(options.map(Reply.bulk)), .bulk("index_definition"),
+            .map(definition), .bulk("attributes"),
+            .array(fields.map { $0.description(in: version) }),
+        ] + (stopWords.map { [.bulk("stopwords_list"), .array($0.map(Reply.bulk))] } ?? [])
+    }
+}
+
+extension [[UInt8]] {
+    /// The first of each.
+    var distinct: [[UInt8]] {
+        var seen = Set<[UInt8]>()
+        return filter { seen.insert($0).inserted }
+    }
+}

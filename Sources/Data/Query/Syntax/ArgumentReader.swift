@@ -1,0 +1,85 @@
+internal import MartletEssentials
+internal import MartletRESP
+
+/// Why an index's definition or a query is refused.
+public struct QueryError: Error, Sendable, Equatable {
+    /// Without the error code.
+    public let message: String
+
+    init(_ message: String) { self.message = message }
+
+    static func unsupported(_ feature: String) -> QueryError {
+        QueryError("\(feature) is not supported")
+    }
+}
+
+extension Collection<UInt8> {
+    /// For an error message.
+    var shown: String { String(decoding: prefix(64), as: UTF8.self) }
+}
+
+extension Double {
+    /// As C reads a number, but nil for NaN and for white space.
+    init?(text: some Collection<UInt8>) {
+        guard text.count <= 1024, !text.contains(0),
+            let value = Double(String(decoding: text, as: UTF8.self)), !value.isNaN
+        else { return nil }
+        self = value
+    }
+}
+
+/// Reads the options of a command in order.
+struct ArgumentReader {
+    private var rest: ArraySlice<[UInt8]>
+    /// The last word that `option` has returned.
+    private(set) var name = ""
+
+    init(_ arguments: ArraySlice<[UInt8]>) { rest = arguments }
+
+    var isAtEnd: Bool { rest.isEmpty }
+
+    /// The word that is so far ahead; `none` beyond the end.
+    func peek(_ distance: Int = 0) -> Keyword {
+        rest.dropFirst(distance).first.map { Keyword($0) } ?? .none
+    }
+
+    mutating func option() -> Keyword {
+        defer { name = rest.popFirst()?.shown.uppercased() ?? "" }
+        return peek()
+    }
+
+    mutating func skip(_ keyword: Keyword) -> Bool { peek() == keyword && option() == keyword }
+
+    mutating func value() throws(QueryError) -> [UInt8] {
+        guard let value = rest.popFirst() else { throw QueryError("\(name) lacks an argument") }
+        return value
+    }
+
+    mutating func integer(in range: ClosedRange<Int>) throws(QueryError) -> Int {
+        guard let number = Int64(decimal: try value()).map(Int.init), range ~= number else {
+            throw QueryError(
+                "\(name) takes an integer from \(range.lowerBound) to \(range.upperBound)")
+        }
+        return number
+    }
+
+    mutating func number() throws(QueryError) -> Double {
+        guard let number = Double(text: try value()), number.isFinite, number >= 0 else {
+            throw QueryError("\(name) takes a number that is not negative")
+        }
+        return number
+    }
+
+    /// A count, and so many arguments.
+    mutating func list() throws(QueryError) -> ArraySlice<[UInt8]> {
+        let count = try integer(in: 0...max(0, rest.count - 1))
+        defer { rest = rest.dropFirst(count) }
+        return rest.prefix(count)
+    }
+
+    /// The value of `LANGUAGE`.
+    mutating func requireEnglish() throws(QueryError) {
+        let language = try value()
+        if Keyword(language) != "english" { throw .unsupported("LANGUAGE \(language.shown)") }
+    }
+}

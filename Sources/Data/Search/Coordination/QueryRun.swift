@@ -1,0 +1,140 @@
+internal import MartletCommands
+internal import MartletEngineInterface
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletQuery
+internal import MartletRESP
+
+/// Gets the results of leads that together cover the ring, at the client's node.
+///
+/// An *attempt* asks one set of replicas, and counts only if all of them answer. After a failure
+/// the next one does without that node. Once no set is left, attempts are *patient*: they use all
+/// nodes again, and wait for those that are slow or have to scan.
+final class QueryRun {
+    private static let retryMs: UInt64 = 20
+
+    private unowned let service: SearchService
+    private var host: any QueryHost { service.replica.host }
+    private let index: LocalIndex
+    private let request: SearchRequest
+    private let wanted: ConsistencyOverride
+    private var task: QueryTask
+    private let deadlineNs: UInt64
+    /// When a second attempt goes on without the leads that have not answered.
+    private var hedgeNs: UInt64
+    private var avoided: [NodeNumber] = []
+    /// The leads of the latest attempt that have yet to answer.
+    private var pending: [NodeNumber] = []
+    private var (attemptCount, openCount) = (0, 0)
+    private var lastFailure: QueryFailure?
+    private var done: ((Result<[LeadResult], CommandFailure>) -> Void)?
+
+    var isOver: Bool { done == nil }
+
+    /// - Parameter task: with the whole timeout.
+    init(
+        _ task: QueryTask, _ request: SearchRequest, _ index: LocalIndex,
+        _ wanted: ConsistencyOverride,
+        _ service: SearchService, done: @escaping (Result<[LeadResult], CommandFailure>) -> Void
+    ) {
+        (self.task, self.request, self.index, self.wanted) = (task, request, index, wanted)
+        (self.service, self.done) = (service, done)
+        let nowNs = service.replica.host.now.monotonicNs
+        (deadlineNs, hedgeNs) = (
+            nowNs + task.timeoutMs * 1_000_000, nowNs + task.timeoutMs * 500_000
+        )
+    }
+
+    func attempt() {
+        guard !isOver else { return }
+        guard host.now.monotonicNs < deadlineNs else { return giveUp() }
+        let map = service.replica.map
+        guard service.replica.indexes.index(index.id) != nil else {
+            return end("ERR", "no such index: it was dropped during the query")
+        }
+        let cover = map.cover(index.schema.prefixes, host.rules, wanted, from: host.number) {
+            avoided.contains($0) ? nil : service.penalty(of: $0)
+        }
+        if let cover { return start(cover, map) }
+        guard openCount == 0 else { return }
+        guard !avoided.isEmpty else {
+            return end("NOQUORUM", "too few replicas of some partition can be reached")
+        }
+        avoided = []
+        host.after(ms: exchange(&task.isPatient, with: true) ? Self.retryMs : 0) { [self] in
+            attempt()
+        }
+    }
+
+    private func start(_ cover: [Assignment], _ map: ReplicaMap) {
+        (task.epoch, task.fence) = (map.topology.epoch, map.fence)
+        task.timeoutMs = (deadlineNs - host.now.monotonicNs) / 1_000_000 + 1
+        (attemptCount, openCount, pending) = (
+            attemptCount + 1, openCount + 1, cover.map(\.own.node)
+        )
+        var (results, hasFailed) = ([LeadResult](), false)
+        for assignment in cover where !hasFailed {
+            let (lead, serial) = (assignment.own.node, attemptCount)
+            let note = { [self] (result: Result<LeadResult, QueryFailure>) in
+                guard !hasFailed, !isOver else { return }
+                switch result {
+                case .success(let found):
+                    results.append(found)
+                    if serial == attemptCount, let place = pending.firstIndex(of: lead) {
+                        pending.remove(at: place)
+                    }
+                    if results.count == cover.count { done.take()?(.success(results)) }
+                case .failure(let failure):
+                    (hasFailed, openCount) = (true, openCount - 1)
+                    noteFailure(failure, isLatest: serial == attemptCount)
+                }
+            }
+            guard lead != host.number else {
+                LeadRun(assignment, of: task, request, index, service.replica).begin(done: note)
+                continue
+            }
+            let words = task.words(kind: Assignment.kind, assignment.encode(into:))
+            host.askLater(lead, words, timeoutMs: task.timeoutMs) { note(Result($0, from: lead)) }
+        }
+    }
+
+    private func noteFailure(_ failure: QueryFailure, isLatest: Bool) {
+        // The deadline has come, and an earlier failure tells why.
+        if failure.cause != .timedOut { lastFailure = failure }
+        if failure.cause != .moved, failure.cause != .timedOut { service.avoid(failure.node) }
+        avoided.append(failure.node)
+        guard isLatest || openCount == 0 else { return }
+        pending = []
+        host.after(ms: 0) { [self] in attempt() }
+    }
+
+    func tick() {
+        let nowNs = host.now.monotonicNs
+        guard nowNs < deadlineNs else { return giveUp() }
+        let unfit = pending.filter { host.fitness(of: $0) >= .stalled }
+        guard !pending.isEmpty, hedgeNs < .max, nowNs >= hedgeNs || !unfit.isEmpty else { return }
+        let slow = unfit.isEmpty ? pending : unfit
+        (avoided, hedgeNs) = (avoided + slow, .max)
+        attempt()
+    }
+
+    private func giveUp() {
+        let node = "node \(lastFailure?.node ?? host.number)"
+        switch lastFailure?.cause {
+        case .silent: end("NOQUORUM", "\(node) has not answered in time")
+        case .unreadable: end("NOQUORUM", "\(node) cannot read its keys, or is unverified")
+        case .overloaded: end("OVERLOADED", "too many queries wait at \(node)")
+        case .moved: end("TRYAGAIN", "\(node) has another topology, or has not confirmed it")
+        case .diverged:
+            end("TRYAGAIN", "the replicas differ in too many keys: wait for their repair")
+        case .unindexed:
+            end("TRYAGAIN", "the index is being built, and scanning the keys has timed out")
+        case .timedOut, nil:
+            end("TRYAGAIN", "the query has timed out: narrow it, or raise its TIMEOUT")
+        }
+    }
+
+    private func end(_ code: String, _ message: String) {
+        done.take()?(.failure(CommandFailure(ErrorLine(code, .notDone, message).text)))
+    }
+}

@@ -1,0 +1,88 @@
+internal import MartletQuery
+
+/// A key that matches a query.
+struct Hit: Sendable {
+    /// See `ObjectKey.owner`.
+    var owner: ArraySlice<UInt8>
+    /// Of the version that matches.
+    let fingerprint: UInt64
+    let score: Double
+    let distance: Float?
+    var sortKey: ArraySlice<UInt8>?
+}
+
+/// Keeps the first of any number of hits, in bounded memory.
+struct Ranking: Sendable {
+    private let order: SearchRequest.Order
+    private let isDescending: Bool
+    private let countMax: Int
+    private var hits: [Hit] = []
+    /// The last that was kept, once some were dropped.
+    private var threshold: Hit?
+
+    /// For the hits from which a request's page is taken. With `KNN` they are the nearest, whatever
+    /// they are sorted by afterwards.
+    init(selecting request: SearchRequest) {
+        let nearest = request.vector?.count
+        order = nearest == nil ? request.order : .distance
+        isDescending = nearest == nil && request.isDescending
+        countMax = request.page.isEmpty ? 0 : nearest ?? request.page.upperBound
+    }
+
+    private init(sorting request: SearchRequest) {
+        (order, isDescending, countMax) = (
+            request.order, request.isDescending, request.page.upperBound
+        )
+    }
+
+    mutating func add(_ hit: Hit) {
+        guard countMax > 0, threshold.map({ precedes(hit, $0) }) ?? true else { return }
+        hits.append(hit)
+        if hits.count >= 2 * countMax + 16 { trim() }
+    }
+
+    private mutating func trim() {
+        hits = first
+        if hits.count == countMax { threshold = hits.last }
+    }
+
+    /// Makes the hits independent of the page whose bytes they refer to.
+    mutating func detach() {
+        hits = first.map { hit in
+            var hit = hit
+            (hit.owner, hit.sortKey) = (Array(hit.owner)[...], hit.sortKey.map { Array($0)[...] })
+            return hit
+        }
+        threshold = hits.count == countMax ? hits.last : nil
+    }
+
+    /// In order.
+    var first: [Hit] { Array(hits.sorted(by: precedes).prefix(countMax)) }
+
+    /// The hits to reply with.
+    func page(of request: SearchRequest) -> ArraySlice<Hit> {
+        var sorted = Ranking(sorting: request)
+        sorted.hits = first
+        return (request.vector?.count == nil ? sorted.hits : sorted.first).dropFirst(
+            request.page.lowerBound)
+    }
+
+    private func precedes(_ left: Hit, _ right: Hit) -> Bool {
+        switch order {
+        case .score: if left.score != right.score { return left.score > right.score }
+        case .distance:
+            guard left.distance != right.distance else { break }
+            guard let first = left.distance, let second = right.distance else {
+                return right.distance == nil
+            }
+            return (first < second) != isDescending
+        case .field:
+            guard left.sortKey != right.sortKey else { break }
+            guard let first = left.sortKey, let second = right.sortKey else {
+                return right.sortKey == nil
+            }
+            return first.lexicographicallyPrecedes(second) != isDescending
+        }
+        return left.owner.dropFirst(8).lexicographicallyPrecedes(right.owner.dropFirst(8))
+    }
+}

@@ -1,0 +1,64 @@
+internal import MartletPlacement
+internal import MartletQuery
+internal import MartletRecords
+
+extension TextStatistics {
+    /// They are exact up to so many keys.
+    private static let sampleCount = 256
+    /// Of objects that are not indexed yet, most of which may have other prefixes.
+    private static let scannedMax = 4096
+
+    /// Keys are spread evenly over the ring, so a lead's first ones are a sample of all.
+    init(sampling runs: [CandidateReader.Run], _ order: PageOrder, _ postings: PostingReader)
+        throws(ReadFailure)
+    {
+        let (index, leaves) = (order.index, order.request.leaves)
+        var (count, length, scannedCount, end) = (0, 0, 0, Position?.none)
+        var (counts, row) = (leaves.map { _ in 0 }, Row(of: index.schema))
+        func goesOn(at position: Position) -> Bool {
+            if count >= Self.sampleCount || scannedCount >= Self.scannedMax { end = position }
+            return end == nil
+        }
+        func note(_ row: Row) {
+            guard row.state == .shown else { return }
+            (count, length) = (count + 1, length + row.length(index.schema))
+            for leaf in leaves.indices
+            where leaves[leaf].isScored && postings.matcher.isCandidate(row, of: [leaf]) {
+                counts[leaf] += 1
+            }
+        }
+        for (positions, isIndexed) in runs where end == nil {
+            if isIndexed {
+                try postings.snapshot.scanRows(index.keys, positions) { owner, record in
+                    guard goesOn(at: Position(ownerAt: 0, in: owner)) else { return false }
+                    row.load(record)
+                    note(row)
+                    return true
+                }
+                continue
+            }
+            let reader = ObjectReader(postings.snapshot, flushStamp: order.flushStamp)
+            try reader.scan(positions) { key, record in
+                guard goesOn(at: key.position) else { return false }
+                scannedCount += 1
+                if index.covers(key),
+                    let contents = reader.contents(of: key, record, in: [index])[0]
+                {
+                    note(index.schema.row(of: contents))
+                }
+                return true
+            }
+        }
+        self.init()
+        let scale = 1 / (end.map(order.own.slots.share(before:)) ?? 1)
+        (keyCount, meanLength) = (Double(count) * scale, Double(length) / Double(max(count, 1)))
+        for (leaf, found) in counts.enumerated() {
+            // A sample cannot tell rare terms apart.
+            let isRare =
+                end != nil && found < 4 && leaves[leaf].isScored && runs.allSatisfy(\.isIndexed)
+            let exact =
+                isRare ? try postings.owners(of: [leaf], limit: Self.sampleCount)?.count : nil
+            frequencies.append(exact.map(Double.init) ?? Double(max(found, 1)) * scale)
+        }
+    }
+}

@@ -1,0 +1,153 @@
+internal import MartletAccessControl
+internal import MartletCommands
+internal import MartletEngineInterface
+internal import MartletEssentials
+internal import MartletMembership
+internal import MartletPlacement
+internal import MartletRESP
+
+/// `FT.*`: finds the index, checks the user's access to it, and changes the topology.
+///
+/// Totals and distances reveal data, so a user must be able to read every key that an index can
+/// have.
+struct SearchCommands: CommandHandler {
+    let session: ClientSession
+
+    static let handlers: Handlers = [
+        .indexCreate: { group, words in group.attempt(words, group.create) },
+        .indexDrop: { group, words in group.attempt(words, group.drop) },
+        .indexList: { group, words in group.attempt(words, group.list) },
+        .indexSearch: { group, words in group.attempt(words, group.search) },
+        .indexInfo: { group, words in group.attempt(words, group.describe) },
+    ]
+
+    private static let exists = Reply.error("ERR Index already exists")
+
+    private func attempt(_ words: [[UInt8]], _ run: ([[UInt8]]) throws(CommandFailure) -> Void) {
+        guard session.options.database == .zero else {
+            return answer(.error("ERR an index in another database than 0 is not supported"))
+        }
+        do { try run(words) } catch { answer(.error(error.text)) }
+    }
+
+    private func mayRead(_ index: IndexDefinition, by command: CommandID) -> Bool {
+        session.user.isUnrestricted
+            || session.user.keyFilter(for: command).map { index.prefixes.allSatisfy($0.showsAll) }
+                ?? true
+    }
+
+    private func checkAccess(to index: IndexDefinition, by command: CommandID)
+        throws(CommandFailure)
+    {
+        guard !mayRead(index, by: command) else { return }
+        throw CommandFailure("NOPERM this user cannot read all keys with the prefixes of the index")
+    }
+
+    private func index(named name: [UInt8], for command: CommandID) throws(CommandFailure)
+        -> IndexDefinition
+    {
+        guard let index = desk.indexes[name] else {
+            try checkEpoch()
+            throw CommandFailure(
+                "ERR \(String(decoding: name.prefix(128), as: UTF8.self)): no such index")
+        }
+        try checkAccess(to: index, by: command)
+        return index
+    }
+
+    /// A node that has just started may not know of an index yet.
+    private func checkEpoch() throws(CommandFailure) {
+        guard !desk.host.isEpochConfirmed else { return }
+        let text = "waiting for a majority to confirm the topology epoch"
+        throw CommandFailure(ErrorLine("TRYAGAIN", .notDone, text).text)
+    }
+
+    // MARK: Queries
+
+    private func list(_: [[UInt8]]) throws(CommandFailure) {
+        try checkEpoch()
+        answer(.set(desk.indexes.all.filter { mayRead($0, by: .indexList) }.map { .bulk($0.name) }))
+    }
+
+    private func search(_ words: [[UInt8]]) throws(CommandFailure) {
+        desk.host.queries.search(try call(words, .indexSearch), done: replyLater())
+    }
+
+    private func describe(_ words: [[UInt8]]) throws(CommandFailure) {
+        desk.host.queries.describe(try call(words, .indexInfo), done: replyLater())
+    }
+
+    private func call(_ words: [[UInt8]], _ command: CommandID) throws(CommandFailure) -> QueryCall
+    {
+        var call = QueryCall(try index(named: words[1], for: command), words)
+        (call.version, call.consistency) = (session.options.encoder.version, consistency)
+        call.replySizeMax = session.input.parser.replySizeMax
+        call.hold = { [totals = desk.totals, sizeMax = desk.configuration.clientMemoryBytesMax] in
+            totals.addBuffered(bytes: $0)
+            return totals.bufferedBytes <= sizeMax
+        }
+        return call
+    }
+
+    private func replyLater() -> (Reply) -> Void {
+        let number = reserveReply()
+        return { [desk] in desk.sessions.complete(number, $0) }
+    }
+
+    // MARK: Definitions
+
+    private func create(_ words: [[UInt8]]) throws(CommandFailure) {
+        let index = try desk.host.queries.definition(words, token: desk.random.next())
+        try checkAccess(to: index, by: .indexCreate)
+        guard desk.indexes[index.name] == nil else { return answer(Self.exists) }
+        if let reason = desk.indexes.refusal(of: index) { throw CommandFailure("ERR " + reason) }
+        let number = reserveReply()
+        desk.change(.createIndex(index), answering: number) { desk in
+            let isOwn = desk.host.topology.indexes[index.name]?.token ?? index.token == index.token
+            desk.sessions.complete(number, isOwn ? .ok : Self.exists)
+        }
+    }
+
+    private func drop(_ words: [[UInt8]]) throws(CommandFailure) {
+        guard words.count == 2 || words.count == 3 && Keyword(words[2]) == "dd" else {
+            throw CommandFailure("ERR syntax error")
+        }
+        let index = try index(named: words[1], for: .indexDrop)
+        let deletions = (words.count == 2 ? [] : index.prefixes).map { prefix in
+            let options = ["TYPE", index.isJSON ? "ReJSON-RL" : "hash"].map { Array($0.utf8) }
+            return [Array("DKEYS".utf8), Array("DELETE".utf8), Glob.pattern(forPrefix: prefix)]
+                + options
+        }
+        if let first = deletions.first {
+            if desk.isFollowing { return answer(FollowingSpecs.readOnly) }
+            if let refusal = session.refusalByRules(of: ArgumentList(first)) {
+                return answer(refusal)
+            }
+        }
+        let jobs = deletions.map {
+            KeysCommand(id: .keysDelete, arguments: $0, user: session.user, database: .zero)
+        }
+        Self.drop(index.id, after: jobs[...], answering: reserveReply(), desk)
+    }
+
+    /// The keys go first, so that the command can be repeated after a failure.
+    private static func drop(
+        _ id: UInt32, after jobs: ArraySlice<KeysCommand>, answering number: UInt64,
+        _ desk: ClientDesk
+    ) {
+        guard let job = jobs.first else {
+            return desk.change(.dropIndexes([id]), answering: number) {
+                $0.sessions.complete(number, .ok)
+            }
+        }
+        let done = desk.resuming { [unowned desk] reply in
+            guard let error = reply.errorLine else {
+                return drop(id, after: jobs.dropFirst(), answering: number, desk)
+            }
+            let isFirst = jobs.startIndex == 0
+            desk.sessions.complete(
+                number, isFirst ? reply : .error(error.code, .partlyDone, error.message))
+        }
+        desk.node.run(job, isWanted: { true }, done: done)
+    }
+}

@@ -1,0 +1,74 @@
+internal import MartletEssentials
+
+/// A number of a document. As in Redis, `3` and `3.0` have different types.
+public enum JSONNumber: Sendable, Equatable {
+    case integer(Int64)
+    /// Finite.
+    case real(Double)
+
+    private static let powersOfTen = sequence(first: 1.0) { $0 * 10 }.prefix(23).map(\.self)
+
+    init(_ bytes: [UInt8], in range: Range<Int>) {
+        if let integer = Int64(decimal: bytes, in: range) {
+            self = .integer(integer)
+        } else {
+            self = .real(
+                Self.quotient(bytes, in: range, digitsBelow: 1 << 53)
+                    ?? Double(String(decoding: bytes[range], as: UTF8.self)) ?? 0)
+        }
+    }
+
+    /// The digits of a plain decimal, divided by a power of ten. That is exact if they fit 53 bits
+    /// (Clinger, 1990), and otherwise off by at most one unit in the last place.
+    static func quotient(_ bytes: [UInt8], in range: Range<Int>, digitsBelow limit: UInt64)
+        -> Double?
+    {
+        let isNegative = bytes[range.lowerBound] == UInt8(ascii: "-")
+        var (digits, places) = (UInt64(0), 0)
+        for index in range.dropFirst(isNegative ? 1 : 0) {
+            if bytes[index] == UInt8(ascii: ".") {
+                places = range.upperBound - index - 1
+                continue
+            }
+            let digit = bytes[index] &- UInt8(ascii: "0")
+            guard digit < 10, digits < limit / 10 else { return nil }
+            digits = digits * 10 + UInt64(digit)
+        }
+        guard places < powersOfTen.count else { return nil }
+        return Double(digits) / (isNegative ? -powersOfTen[places] : powersOfTen[places])
+    }
+
+    public var value: Double {
+        switch self {
+        case .integer(let integer): Double(integer)
+        case .real(let real): real
+        }
+    }
+
+    /// The shortest text that reads back as the same number, in Redis' notation.
+    public var text: [UInt8] {
+        if case .integer(let integer) = self { return [UInt8](decimal: integer) }
+        let real = value
+        let parts = real.magnitude.description.split(separator: "e")
+        guard parts.count == 2, let exponent = Int(parts[1]) else {
+            return Array(real.description.utf8)
+        }
+        var text = "\(parts[0])e\(exponent)"
+        let digits = parts[0].filter { $0 != "." }
+        if exponent == -5 { text = "0.0000" + digits }
+        if exponent == 15 {
+            text = digits + String(repeating: "0", count: max(0, 16 - digits.count)) + ".0"
+        }
+        return Array(((real < 0 ? "-" : "") + text).utf8)
+    }
+}
+
+extension JSONText {
+    /// The number with single precision, which is read much faster. Nil for another kind.
+    public func float(_ value: Range<Int>) -> Float? {
+        guard kind(of: value) == .number else { return nil }
+        return Float(
+            JSONNumber.quotient(bytes, in: value, digitsBelow: .max)
+                ?? JSONNumber(bytes, in: value).value)
+    }
+}

@@ -1,0 +1,177 @@
+/// Finds the values that paths select in one document, within a budget for all of them.
+///
+/// A short path can select each value many times, and filters multiply that work.
+public struct PathEvaluator {
+    public struct Match: Sendable {
+        public let value: Range<Int>
+        /// With its name, if it is a member.
+        public let whole: Range<Int>
+        /// The number of arrays and objects around it.
+        public let depth: Int
+    }
+
+    public struct TooExpensive: Error {}
+
+    /// A match takes 40 bytes.
+    public static let matchesMax = 1 << 20
+    /// What visiting a value costs besides its bytes.
+    private static let visitCost = 16
+
+    private let text: JSONText
+    /// Bytes that may still be read.
+    private var budget: Int
+
+    /// The budget is a few tenths of a second, and lets `..` read a large document at each level.
+    public init(_ text: JSONText) {
+        (self.text, budget) = (text, (64 << 20) + 16 * text.bytes.count)
+    }
+
+    /// In the order of RFC 9535.
+    public mutating func matches(of path: JSONPath) throws(TooExpensive) -> [Match] {
+        try matches(of: path, from: Match(value: text.root, whole: text.root, depth: 0))
+    }
+
+    private mutating func matches(of path: JSONPath, from start: Match) throws(TooExpensive)
+        -> [Match]
+    {
+        var current = [start]
+        for step in path.steps where !current.isEmpty {
+            var found: [Match] = []
+            for parent in current { try take(step, from: parent, into: &found) }
+            current = found
+        }
+        return current
+    }
+
+    private mutating func spend(on value: Range<Int>) throws(TooExpensive) {
+        budget -= value.count + Self.visitCost
+        if budget < 0 { throw TooExpensive() }
+    }
+
+    private mutating func take(_ step: JSONPath.Step, from parent: Match, into found: inout [Match])
+        throws(TooExpensive)
+    {
+        let kind = text.kind(of: parent.value)
+        guard kind == .array || kind == .object, parent.depth < JSONText.depthMax else { return }
+        for selector in step.selectors {
+            try spend(on: parent.value)
+            try select(selector, from: parent, isArray: kind == .array, into: &found)
+        }
+        guard step.isRecursive else { return }
+        for child in text.children(of: parent.value) {
+            try take(step, from: Match(child, of: parent), into: &found)
+        }
+    }
+
+    private mutating func select(
+        _ selector: JSONPath.Selector, from parent: Match, isArray: Bool, into found: inout [Match]
+    ) throws(TooExpensive) {
+        let children = text.children(of: parent.value)
+        func add(_ child: JSONText.Child) throws(TooExpensive) {
+            guard found.count < Self.matchesMax else { throw TooExpensive() }
+            found.append(Match(child, of: parent))
+        }
+        switch selector {
+        case .name(let name):
+            if let member = text.member(name[...], of: parent.value) { try add(member) }
+        case .wildcard: for child in children { try add(child) }
+        case .filter(let filter):
+            for child in children where try holds(filter, for: Match(child, of: parent)) {
+                try add(child)
+            }
+        case .index(let index):
+            let place = index < 0 ? index + text.count(of: parent.value) : index
+            guard isArray, place >= 0,
+                let child = children.dropFirst(place).first(where: { _ in true })
+            else { return }
+            try add(child)
+        case .slice(let start, let end, let step):
+            guard isArray, step != 0 else { return }
+            let (count, first) = (text.count(of: parent.value), found.count)
+            let bounds = step > 0 ? 0...count : -1...count - 1
+            func place(_ index: Int) -> Int {
+                min(max(index < 0 ? index + count : index, bounds.lowerBound), bounds.upperBound)
+            }
+            let from = start.map(place) ?? (step > 0 ? 0 : count - 1)
+            let to = end.map(place) ?? (step > 0 ? count : -1)
+            let selected = step > 0 ? from..<max(from, to) : min(from, to) + 1..<from + 1
+            for (index, child) in children.enumerated()
+            where selected.contains(index) && (index - from).isMultiple(of: step) {
+                try add(child)
+            }
+            if step < 0 { found[first...].reverse() }
+        }
+    }
+
+    // MARK: Filters
+
+    private typealias Value = (text: JSONText, range: Range<Int>)
+
+    private mutating func holds(_ filter: PathFilter, for current: Match) throws(TooExpensive)
+        -> Bool
+    {
+        try spend(on: 0..<4 * Self.visitCost)
+        switch filter {
+        case .any(let filters):
+            for filter in filters where try holds(filter, for: current) { return true }
+            return false
+        case .all(let filters):
+            for filter in filters where try !holds(filter, for: current) { return false }
+            return true
+        case .not(let filter): return try !holds(filter, for: current)
+        case .exists(.literal(let literal)): return literal.bytes.first == UInt8(ascii: "t")
+        case .exists(let operand): return try value(of: operand, for: current) != nil
+        case .compare(let left, let comparison, let right):
+            // As in Redis, a comparison with a value that does not exist is false.
+            guard let left = try value(of: left, for: current),
+                let right = try value(of: right, for: current)
+            else { return false }
+            try spend(on: left.range)
+            try spend(on: right.range)
+            return switch comparison {
+            case .equal: Self.isEqual(left, right)
+            case .unequal: !Self.isEqual(left, right)
+            case .less: Self.isLess(left, right)
+            case .greater: Self.isLess(right, left)
+            case .atMost: Self.isLess(left, right) || Self.isEqual(left, right)
+            case .atLeast: Self.isLess(right, left) || Self.isEqual(left, right)
+            }
+        }
+    }
+
+    private mutating func value(of operand: PathFilter.Operand, for current: Match)
+        throws(TooExpensive) -> Value?
+    {
+        switch operand {
+        case .literal(let literal): return (literal, literal.root)
+        case .path(let path, let isAbsolute):
+            let found = try isAbsolute ? matches(of: path) : matches(of: path, from: current)
+            return found.first.map { (text, $0.value) }
+        }
+    }
+
+    private static func isEqual(_ left: Value, _ right: Value) -> Bool {
+        guard left.text.number(left.range) != nil, right.text.number(right.range) != nil else {
+            return left.text.isEqual(left.range, to: right.range, of: right.text)
+        }
+        return !isLess(left, right) && !isLess(right, left)
+    }
+
+    private static func isLess(_ left: Value, _ right: Value) -> Bool {
+        if let first = left.text.string(left.range), let second = right.text.string(right.range) {
+            return first.lexicographicallyPrecedes(second)
+        }
+        guard let first = left.text.number(left.range), let second = right.text.number(right.range)
+        else { return false }
+        if case (.integer(let first), .integer(let second)) = (first, second) {
+            return first < second
+        }
+        return first.value < second.value
+    }
+}
+
+extension PathEvaluator.Match {
+    fileprivate init(_ child: JSONText.Child, of parent: Self) {
+        self.init(value: child.value, whole: child.whole, depth: parent.depth + 1)
+    }
+}

@@ -1,0 +1,97 @@
+import MartletRESP
+import Testing
+
+/// The replies are those of RedisJSON.
+@Suite struct DocumentTests {
+    private var store = ModelStore(nowMs: 1000)
+
+    private static func text(_ reply: Reply) -> String {
+        switch reply {
+        case .array(let items): "(" + items.map(text).joined(separator: " ") + ")"
+        case .versioned(let forms): text(forms[0])
+        case .bulk(let bytes): String(decoding: bytes, as: UTF8.self)
+        case .integer(let number): "\(number)"
+        case .simple(let text), .error(let text): text
+        default: "nil"
+        }
+    }
+
+    /// Lines are `command → reply`. Of an error, a part is enough.
+    private mutating func expect(_ script: String) {
+        for step in script.split(separator: "\n") {
+            let parts = step.split(separator: " → ").map(String.init)
+            let reply = store.run(line: parts[0])
+            let text = Self.text(reply)
+            #expect(reply.isError ? text.contains(parts[1]) : text == parts[1], "\(step): \(text)")
+        }
+    }
+
+    @Test mutating func `paths select values`() {
+        expect(
+            """
+            JSON.SET d $ {"z":1,"a":[{"n":1,"s":"x"},{"n":2},{"n":3}],"o":{"n":null}} → OK
+            JSON.OBJKEYS d → (z a o)
+            JSON.GET d .z → 1
+            JSON.GET d $.z → [1]
+            JSON.GET d $..n → [1,2,3,null]
+            JSON.GET d $.a[1:].n → [2,3]
+            JSON.GET d $.a[-1,0]["n"] → [3,1]
+            JSON.GET d $.a[?(@.n>$.z&&@.n!=3)] → [{"n":2}]
+            JSON.GET d $.a[?(@.s)].n → [1]
+            JSON.GET d $.z $.none → {"$.z":[1],"$.none":[]}
+            JSON.GET d .none → does not exist
+            JSON.TYPE d $.* → (integer array object)
+            JSON.MGET d absent $.z → ([1] nil)
+            TYPE d → ReJSON-RL
+            HGET d z → WRONGTYPE
+            """)
+    }
+
+    @Test mutating func `updates keep the TTL and the order of members`() {
+        expect(
+            """
+            JSON.MERGE d $ {"n":1,"s":"a","l":[],"b":false,"gone":{}} → OK
+            PEXPIRE d 500 → 1
+            JSON.SET d $.n 5 NX → nil
+            JSON.NUMINCRBY d $.n 1.5 → [2.5]
+            JSON.STRAPPEND d $.s "é" → (3)
+            JSON.ARRAPPEND d $.* 1 2 3 → (nil nil 3 nil nil)
+            JSON.ARRINSERT d .l -1 9 → 4
+            JSON.ARRINDEX d .l 9 → 2
+            JSON.ARRPOP d .l 0 → 1
+            JSON.ARRTRIM d .l 1 5 → 2
+            JSON.TOGGLE d $.b → (1)
+            JSON.MERGE d $ {"gone":null,"new":{"x":null,"y":1}} → OK
+            JSON.GET d → {"n":2.5,"s":"aé","l":[9,3],"b":true,"new":{"y":1}}
+            JSON.DEL d $.* → 5
+            JSON.GET d → {}
+            JSON.SET d $ 7 → OK
+            PTTL d → 500
+            JSON.DEL d → 1
+            EXISTS d → 0
+            """)
+    }
+
+    @Test mutating func `bad input is refused with its position, and nothing is stored`() {
+        let deep = String(repeating: "[", count: 128) + String(repeating: "]", count: 128)
+        expect(
+            """
+            JSON.SET d $ {"a":1,} → 7
+            JSON.SET d $ [\(deep)] → 128
+            JSON.MSET d $ 1 e $ nope → ERR
+            JSON.SET d $.a 1 → root
+            EXISTS d e → 0
+            JSON.SET d $ \(deep) → OK
+            JSON.SET d $[0] \(deep) → 128
+            JSON.GET d $.a[1 → 5
+            JSON.GET d → \(deep)
+            """)
+    }
+
+    @Test mutating func `a dump restores the document`() throws {
+        expect(#"JSON.SET d $ {"b":[1.5],"a":"\u0000"} → OK"#)
+        let payload = try #require(store.run(line: "DUMP d").bulkBytes)
+        #expect(store.run(["RESTORE", "e", "0"].map { Array($0.utf8) } + [payload]) == .ok)
+        expect(#"JSON.GET e → {"b":[1.5],"a":"\u0000"}"#)
+    }
+}

@@ -1,0 +1,79 @@
+import MartletQuery
+import MartletRESP
+import Testing
+
+@Suite struct QueryTests {
+    private static let fields = """
+        $.title AS title TEXT WEIGHT 2 $.body AS body TEXT NOSTEM $.tags[*] AS tags TAG
+        $.sold AS sold TAG $.year AS year NUMERIC SORTABLE
+        $.v AS v VECTOR HNSW 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC L2
+        """
+    private static let documents = [
+        #"{"title":"Running dogs","body":"a quick fox","tags":["pets","a-b"],"year":1999,"v":[0,1]}"#,
+        #"{"title":"The dog runs","body":"quick brown foxes","tags":["Pets"],"year":2005,"sold":true}"#,
+        #"{"title":"memories\\.bob","body":"Ärger","tags":["carpets"],"year":-3.5,"v":[3,4]}"#,
+        #"{"title":"dogs","year":"soon"}"#,
+    ]
+
+    private static func words(_ text: String) -> [[UInt8]] {
+        text.split(whereSeparator: \.isWhitespace).map { Array($0.utf8) }
+    }
+
+    private func request(_ query: String, _ options: String = "") throws -> SearchRequest {
+        let schema = try IndexSchema(Self.words("ON JSON SCHEMA " + Self.fields))
+        let arguments = [Array(query.utf8)] + Self.words("DIALECT 2 " + options)
+        return try SearchRequest(arguments[...], schema)
+    }
+
+    private func matches(_ query: String, _ options: String = "") throws -> [Int] {
+        let request = try request(query, options)
+        let matcher = Matcher(request, nowMs: 0)
+        return try Self.documents.indices.filter { index in
+            let reply = Reply.array([.integer(0), .bulk(Self.documents[index])])
+            let contents = try #require(KeyContents(reply, isJSON: true))
+            let verdict = matcher.verdict(on: request.schema.row(of: contents))
+            let distance =
+                verdict.needsDistance ? request.vector?.distance(to: contents, request.schema) : nil
+            return matcher.matches(verdict, distance: distance)
+        }
+    }
+
+    private static let cases: [(String, [Int])] = [
+        // The last document has a text where a number belongs.
+        ("*", [0, 1, 2]), ("dog", [0, 1]), ("@title:run", [0, 1]), ("@body:fox", [0]),
+        ("@body:fox*", [0, 1]), ("@body:*xes", [1]), ("the dog", [0, 1]), ("the", []),
+        (#"@body:("quick fox")"#, [0]), (#"@title:memories\.bob"#, [2]), ("@title:memories", []),
+        ("ärger", [2]), ("@tags:{pets}", [0, 1]), ("@tags:{*pets}", [0, 1, 2]),
+        (#"@tags:{a\-b | car*}"#, [0, 2]), ("@sold:{true}", [1]), ("ismissing(@sold)", [0, 2]),
+        ("@year:[1999 2005]", [0, 1]), ("@year:[(1999 +inf]", [1]), ("@year:[-inf 0]", [2]),
+        ("-@tags:{pets}", [2]), ("quick -brown", [0]), ("brown | @year:[-4 -3]", [1, 2]),
+        ("quick (brown | ärger)", [1]),
+    ]
+
+    @Test(arguments: cases) func `a query matches`(_ query: String, _ expected: [Int]) throws {
+        #expect(try matches(query) == expected)
+    }
+
+    @Test func `a vector range takes the squared distance`() throws {
+        let origin = "PARAMS 2 q " + String(repeating: "\0", count: 8)
+        #expect(try matches("@v:[VECTOR_RANGE 24 $q]", origin) == [0])
+        #expect(try matches("@v:[VECTOR_RANGE 25 $q]", origin) == [0, 2])
+    }
+
+    private static let refusals: [(String, String)] = [
+        ("dog (", "offset 5"), ("@year:[1 x]", "offset 9"), ("@nope:dog", "nope"),
+        ("%dog%", "fuzzy matching"), ("*=>[KNN 1 @v $missing]", "missing"),
+        (String(repeating: "(", count: 10_000), "Syntax error"),
+    ]
+
+    @Test(arguments: refusals) func `an error names its cause`(_ query: String, _ cause: String) {
+        let error = #expect(throws: QueryError.self) { try request(query) }
+        #expect(error?.message.contains(cause) == true)
+    }
+
+    @Test func `a field may have the name of a type or of an option`() throws {
+        let schema = try IndexSchema(
+            Self.words("SCHEMA a TAG SORTABLE text TEXT weight NUMERIC NOINDEX tag TAG"))
+        #expect(schema.fields.map(\.name) == Self.words("a text weight tag"))
+    }
+}
