@@ -3,8 +3,8 @@ import MartletTestSupport
 import Testing
 
 extension ClusterScenarios {
-    /// Job queues, locks and rate limiters, unmodified, with producers and consumers on different
-    /// nodes. tools/test installs them.
+    /// Job queues, locks, rate limiters and agent frameworks, unmodified, with their clients on
+    /// different nodes. tools/test installs them.
     @Suite struct ProgramScenarios {}
 }
 
@@ -16,13 +16,22 @@ extension ClusterScenarios.ProgramScenarios {
         "rate_limits", "channel_layers", "sentinel_clients", "client_cache",
     ])
     func `a Redis program works on three nodes`(_ name: String) throws {
+        try run(name, on: Cluster(nodes: 3))
+    }
+
+    @Test func `programs around language models go on while a node is killed`() throws {
         let cluster = try Cluster(nodes: 3)
+        try cluster.waitForVoters(3)
+        try run("language_models", on: cluster, "\(try #require(cluster.nodes[2].process).pid)")
+    }
+
+    private func run(_ name: String, on cluster: Cluster, _ arguments: String...) throws {
         let libraries = Self.folder.appending(path: "../../../.build/programs").path
         let program = Self.folder.appending(path: "Programs/\(name).py").path
         let run = try Run(
             "env",
             ["PYTHONPATH=\(libraries)", "/usr/bin/python3", "-B", program]
-                + cluster.ports.map { "\($0)" }, within: .seconds(240))
-        #expect(run.isSuccess, "\(run.output)\(run.errors)")
+                + cluster.ports.map { "\($0)" } + arguments, within: .seconds(240))
+        withExtendedLifetime(cluster) { #expect(run.isSuccess, "\(run.output)\(run.errors)") }
     }
 }

@@ -1,0 +1,124 @@
+import MartletRESP
+import MartletTestSupport
+import Testing
+
+extension ClusterScenarios {
+    /// Documents and their indexes on real nodes.
+    @Suite struct IndexScenarios {}
+}
+
+extension ClusterScenarios.IndexScenarios {
+    private static let count = 1000
+
+    private func run(_ node: Server, _ line: String) throws -> Reply {
+        try node.call(line.split(separator: " ").map { Array($0.utf8) })
+    }
+
+    private func fill(_ node: Server) throws {
+        let writes = (0..<Self.count).map {
+            ["JSON.SET", "book:\($0)", "$", #"{"shelf":"s\#($0 % 10)","year":\#($0)}"#]
+        }
+        #expect(try node.connect().pipeline(writes).allSatisfy { $0 == .ok })
+    }
+
+    private func createIndex(_ node: Server) throws {
+        let schema = "$.shelf AS shelf TAG $.year AS year NUMERIC"
+        #expect(try run(node, "FT.CREATE books ON JSON PREFIX 1 book: SCHEMA " + schema) == .ok)
+    }
+
+    /// The total, and the two latest.
+    private func search(_ node: Server, _ query: String = "@shelf:{s3}") throws -> Reply {
+        try node.call(
+            "FT.SEARCH", "books", query, "NOCONTENT", "SORTBY", "year", "DESC", "LIMIT", "0", "2",
+            "TIMEOUT", "20000")
+    }
+
+    private func result(_ total: Int64, _ years: Int...) -> Reply {
+        .array([.integer(total)] + years.map { .bulk("book:\($0)") })
+    }
+
+    private func waitUntilBuilt(_ nodes: [Server]) throws {
+        try wait(for: "the backfill") {
+            try nodes.allSatisfy { try $0.martletctl("indexes").output.contains("100.0 %") }
+        }
+    }
+
+    @Test func `queries are exact during a backfill, with a stale replica, and after moves`() throws
+    {
+        let cluster = try Cluster(nodes: 3, ["shards": "2"])
+        try fill(cluster[0])
+        try createIndex(cluster[0])
+        #expect(try search(cluster[0]) == result(100, 993, 983))
+        try waitUntilBuilt(cluster.nodes)
+        #expect(try cluster[0].metric("martlet_index_queries_total") == 1)
+
+        cluster[2].kill()
+        #expect(try run(cluster[0], "DEL book:993") == .integer(1))
+        #expect(try run(cluster[0], #"JSON.SET book:983 $.shelf "s4""#) == .ok)
+        #expect(try run(cluster[1], "PEXPIRE book:973 1") == .integer(1))
+        try cluster[2].start()
+        try cluster.waitUntilReady()
+        #expect(try search(cluster[2]) == result(97, 963, 953))
+
+        try cluster.add()
+        try wait(for: "the moves") {
+            #expect(try search(cluster[1]) == result(97, 963, 953))
+            return try !cluster[0].isMoving()
+        }
+        try waitUntilBuilt(cluster.nodes)
+        #expect(try search(cluster[3], "@year:[980 (990]") == result(10, 989, 988))
+
+        for index in 1...3 { cluster[index].kill() }
+        let refusal = try run(cluster[0], "FT.SEARCH books *")
+        #expect(refusal.isError("NOQUORUM") || refusal.isError("TRYAGAIN"))
+    }
+
+    @Test func `documents come back from a backup and from a dump`() throws {
+        let (source, folder) = (try Server.alone(), try TemporaryFolder())
+        try createIndex(source)
+        try fill(source)
+        try source.order("backup", folder.path("backup"))
+        let restored = try Cluster(nodes: 1, ["restore": folder.path("backup")])
+        #expect(try search(restored[0]) == result(100, 993, 983))
+
+        let target = try Server.alone(["flush": "yes"])
+        try createIndex(target)
+        for (verb, node) in [("export", source), ("import", target)] {
+            let words = [verb, folder.path("dump"), "--node", node.place.client.text]
+            #expect(try Run(Server.program + "-dump", words).isSuccess)
+        }
+        #expect(try search(target) == result(100, 993, 983))
+        #expect(try run(target, "JSON.GET book:7") == .bulk(#"{"shelf":"s7","year":7}"#))
+        #expect(try run(target, "FT.DROPINDEX books DD") == .ok)
+        #expect(try run(target, "EXISTS book:7") == .integer(0))
+        try createIndex(target)
+        #expect(try run(target, "FLUSHALL") == .ok)
+        #expect(try run(target, "FT._LIST") == .array([]))
+    }
+
+    @Test func `transactions and scripts update an index, and ACLs guard it`() throws {
+        let node = try Server.alone()
+        try createIndex(node)
+        try fill(node)
+        let (listener, client) = (try node.connect(), try node.connect())
+        #expect(try node.call("CONFIG", "SET", "notify-keyspace-events", "Kd") == .ok)
+        _ = try listener.call("SUBSCRIBE", "__keyspace@0__:book:3")
+        let replies = try client.pipeline([
+            ["MULTI"], ["JSON.NUMINCRBY", "book:3", "$.year", "5000"], ["JSON.DEL", "book:993"],
+            ["EXEC"],
+            ["EVAL", "return redis.call('JSON.SET', KEYS[1], '$.year', 4000)", "1", "book:13"],
+        ])
+        #expect(!replies.contains(where: \.isError))
+        #expect(try search(node) == result(99, 3, 13))
+        #expect(try listener.receive().items?.last == .bulk("json.numincrby"))
+
+        for (keys, isAllowed) in [("~book:*", true), ("~book:1*", false)] {
+            #expect(try run(node, "ACL SETUSER reader reset on >secret +@search " + keys) == .ok)
+            let replies = try node.connect().pipeline([
+                ["AUTH", "reader", "secret"], ["FT.SEARCH", "books", "*"],
+                ["FT.DROPINDEX", "books", "DD"],
+            ])
+            #expect(replies.map { $0.isError("NOPERM") } == [false, !isAllowed, true])
+        }
+    }
+}
