@@ -5,7 +5,8 @@ import time
 from dataclasses import dataclass
 from typing import Callable
 
-from . import backup, cache, counts, datatypes, jobs, linearizable, rivals, shards, workloads
+from . import backup, cache, counts, datatypes, documents, jobs, linearizable, rivals, shards
+from . import workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from . import costs, follow, latency, migration, outage, regions, replicated
 from .report import mebibytes, number, ratio
@@ -273,6 +274,7 @@ SECTIONS = {
     "linearizable": Section(
         "a linearizable keyspace against etcd, and the failover of both", linearizable.measure),
     "jobs": Section("keys usage against redis-cli --memkeys, and its cost", jobs.measure),
+    "documents": Section("JSON and queries beside Kvrocks, and vector search", documents.measure),
     "cache": Section("a bounded keyspace beside Redis' allkeys-lru", cache.measure),
     "backup": Section("the rate, pause and size of backups", backup.measure),
     "follow": Section("martlet-dump follow: rate, memory and the pause at cut-over", follow.measure),

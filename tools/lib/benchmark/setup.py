@@ -10,7 +10,7 @@ PACKAGES = {
     "disk": ["rocksdb-tools"], "repair": ["iproute2"], "moves": [], "types": ["redis-tools"],
     "instructions": ["valgrind", "binutils", "gcc"], "client": ["valgrind", "redis-tools"],
     "shards": [], "regions": [], "latency": [], "outage": ["gnuplot-nox"],
-    "replicated": ["g++"], "layouts": [], "costs": ["gcc"],
+    "replicated": ["g++"], "layouts": [], "costs": ["gcc"], "documents": ["gcc"],
     "single": ["redis-server", "g++"], "cluster": ["redis-server", "g++"],
     "coordination": [], "balancing": [], "client-faults": ["iproute2", "nftables"]}
 PACKAGES_DEFAULT = ["redis-server"]

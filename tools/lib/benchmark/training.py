@@ -16,7 +16,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
-from . import families, faults, moves, replicated, servers, transactions
+from . import documents, families, faults, moves, replicated, servers, transactions
 from .connection import Command, Connection, NotMeasured
 from .transactions import KEYS, Workload, value
 
@@ -77,6 +77,16 @@ def serve_clients(system: Untyped, requests: list[list[bytes]]) -> None:
     with contextlib.closing(Connection(system.addresses[0])) as connection:
         for name in families.OPERATIONS:
             families.run(connection, name, range(families.ELEMENTS))
+    use_documents(system)
+
+
+def use_documents(system: Untyped) -> None:
+    documents.run_all(system, map(documents.document, range(LARGE_COUNT)))
+    documents.create_index(system)
+    for draw in documents.OPERATIONS.values():
+        documents.rate(system, draw, LARGE_COUNT, SECONDS_PER_WORKLOAD)
+    query = documents.load_vectors(system, LARGE_COUNT)
+    documents.run_all(system, [query() for _ in range(20)])
 
 
 def deliver_hints(programs: Untyped, system: Untyped) -> None:
