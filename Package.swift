@@ -429,7 +429,9 @@ let package = Package(
                 "RESP", "Records", "Replication", "Sessions", "Simulator",
             ], data: ["Scenarios"]),
         tests("QueryTests", ["Query", "RESP"]),
-        tests("SearchTests", ["Simulator"]),
+        tests(
+            "SearchTests",
+            ["Commands", "Injection", "Membership", "Placement", "RESP", "Simulator"]),
         tests(
             "JobsTests",
             ["Commands", "Essentials", "Jobs", "Placement", "RESP", "Records", "Simulator"]),

@@ -48,6 +48,8 @@ public struct QueryLimits: Sendable {
     public var postingsMax = 100_000
     /// A replica that would have to scan more records lets others with an index try first.
     public var scannedMax = 5000
+    /// The vectors of a query go through the block cache if they take no more together.
+    public var cachedSizeMax = 0
     /// Limits the allowance of each step of a backfill.
     public var chunkCostMax = Int.max
 

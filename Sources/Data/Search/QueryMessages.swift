@@ -147,7 +147,12 @@ struct QueryFailure: Error, Sendable {
         case unindexed = 5
         case diverged = 6
         case timedOut = 7
+        /// Some keys take too long to compare with the query, at any replica.
+        case tooExpensive = 8
     }
+
+    static let tooExpensiveText =
+        "the query has too many terms or wildcards for values of this size"
 
     let node: NodeNumber
     let cause: Cause

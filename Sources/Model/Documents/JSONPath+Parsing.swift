@@ -149,10 +149,12 @@ private struct PathParser {
     }
 
     private mutating func readOperand() throws(Failure) -> PathFilter.Operand {
-        let isAbsolute = scanner.skip("$")
+        let (start, isAbsolute) = (scanner.offset, scanner.skip("$"))
         if isAbsolute || scanner.skip("@") {
             filtersByRoot = filtersByRoot || isAbsolute
-            return .path(JSONPath(text: [], steps: try readSteps()), isAbsolute: isAbsolute)
+            let steps = try readSteps()
+            let text = Array(scanner.bytes[start..<scanner.offset])
+            return .path(JSONPath(text: text, steps: steps), isAbsolute: isAbsolute)
         }
         let name = scanner.bytes[scanner.offset...].prefix { $0 &- UInt8(ascii: "a") < 26 }
         if !name.isEmpty, scanner.bytes[name.endIndex...].first == UInt8(ascii: "(") {

@@ -35,6 +35,8 @@ public struct JSONPath: Sendable {
 
     public var isLegacy: Bool { text.first != UInt8(ascii: "$") }
     public var isRoot: Bool { steps.isEmpty }
+    /// Whether it has only names and indices, and so at most one match.
+    public var isDefinite: Bool { steps.allSatisfy { $0.single != nil } }
 
     /// The only top-level member that it depends on; nil if there may be others.
     public var member: [UInt8]? {
@@ -44,9 +46,7 @@ public struct JSONPath: Sendable {
 
     /// For a path of names and indices alone: its last step, and the path before that.
     public var definiteEnd: (parent: JSONPath, last: Selector)? {
-        guard let last = steps.last?.single, steps.allSatisfy({ $0.single != nil }) else {
-            return nil
-        }
+        guard let last = steps.last?.single, isDefinite else { return nil }
         var parent = self
         parent.steps.removeLast()
         return (parent, last)

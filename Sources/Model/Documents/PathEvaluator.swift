@@ -20,10 +20,16 @@ public struct PathEvaluator {
     private let text: JSONText
     /// Bytes that may still be read.
     private var budget: Int
+    /// The values of filters' paths from the root, by their text. Looked up and never iterated.
+    private var absolutes: [[UInt8]: Range<Int>?] = [:]
 
-    /// The budget is a few tenths of a second, and lets `..` read a large document at each level.
-    public init(_ text: JSONText) {
-        (self.text, budget) = (text, (64 << 20) + 16 * text.bytes.count)
+    /// The budget lets `..` read the document at each level. It follows the document's size, so
+    /// that many small ones cost no more than a large one: at most half a second besides 16 reads.
+    ///
+    /// - Parameter sharers: the number of evaluators that one operation uses on the document.
+    public init(_ text: JSONText, sharers: Int = 1) {
+        let shared = min(64 << 20, (512 << 10) + 512 * text.bytes.count)
+        (self.text, budget) = (text, shared / max(sharers, 1) + 16 * text.bytes.count)
     }
 
     /// In the order of RFC 9535.
@@ -144,9 +150,13 @@ public struct PathEvaluator {
     {
         switch operand {
         case .literal(let literal): return (literal, literal.root)
-        case .path(let path, let isAbsolute):
-            let found = try isAbsolute ? matches(of: path) : matches(of: path, from: current)
-            return found.first.map { (text, $0.value) }
+        case .path(let path, isAbsolute: false):
+            return try matches(of: path, from: current).first.map { (text, $0.value) }
+        case .path(let path, isAbsolute: true):
+            if let known = absolutes[path.text] { return known.map { (text, $0) } }
+            let found = try matches(of: path).first?.value
+            absolutes[path.text] = .some(found)
+            return found.map { (text, $0) }
         }
     }
 

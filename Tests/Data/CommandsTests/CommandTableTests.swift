@@ -32,7 +32,7 @@ import Testing
         ("CLIENT foo bar", "ERR unknown subcommand 'foo'. Try CLIENT HELP."),
         ("foo", "ERR unknown command 'foo', with args beginning with: "),
         ("foo a b", "ERR unknown command 'foo', with args beginning with: 'a' 'b' "),
-        ("json.get a b", "ERR unknown command 'json.get', with args beginning with: 'a' 'b' "),
+        ("bf.add a b", "ERR unknown command 'bf.add', with args beginning with: 'a' 'b' "),
         ("dget", "ERR wrong number of arguments for 'dget' command"),
         ("dexport", "ERR wrong number of arguments for 'dexport' command"),
         ("dimport k", "ERR wrong number of arguments for 'dimport' command"),
@@ -110,7 +110,7 @@ import Testing
     @Test(
         arguments: CommandTable.all.filter {
             // Redis 7.0 lacks the newer commands, and has internal flags for some.
-            $0.group != .martlet && $0.since < "7.2"
+            ![.martlet, .json, .search].contains($0.group) && $0.since < "7.2"
                 && !["restore-asking", "save", "bgsave", "sentinel"].contains($0.name)
         }.map(\.name))
     func `the table says what Redis says`(name: String) throws {

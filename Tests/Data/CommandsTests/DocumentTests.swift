@@ -88,6 +88,19 @@ import Testing
             """)
     }
 
+    @Test mutating func `a path's work follows the size of its document`() {
+        let (zeros, deep) = (
+            String(repeating: "0,", count: 50_000), String(repeating: "[", count: 40)
+        )
+        expect(
+            """
+            JSON.SET d $ {"a":[\(zeros)1],"limit":0} → OK
+            JSON.GET d $.a[?(@>$.limit)] → [1]
+            JSON.SET e $ \(deep)\(String(repeating: "]", count: 40)) → OK
+            JSON.GET e $..*..*..*..q → too often
+            """)
+    }
+
     @Test mutating func `a dump restores the document`() throws {
         expect(#"JSON.SET d $ {"b":[1.5],"a":"\u0000"} → OK"#)
         let payload = try #require(store.run(line: "DUMP d").bulkBytes)

@@ -27,8 +27,10 @@ import Testing
     @Test func `what cannot be applied is refused with its key`() {
         let key = Array("k".utf8)
         #expect(
-            translate(words("JSON.SET k $ 1"))
-                == .refused(reason: "unsupported command JSON.SET", key: key))
+            translate(words("TS.ADD k 1 1"))
+                == .refused(reason: "unsupported command TS.ADD", key: key))
+        #expect(translate(words("JSON.SET k $ 1")) == .write([words("JSON.SET k $ 1")]))
+        #expect(translate(words("FT.DROPINDEX k")) == .nothing)
         #expect(
             translate(words("DEL k"), in: 16) == .refused(reason: "DEL in database 16", key: key))
         #expect(translate(words("MOVE k 20")) == .refused(reason: "MOVE in database 20", key: key))

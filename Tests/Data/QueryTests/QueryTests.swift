@@ -11,7 +11,7 @@ import Testing
     private static let documents = [
         #"{"title":"Running dogs","body":"a quick fox","tags":["pets","a-b"],"year":1999,"v":[0,1]}"#,
         #"{"title":"The dog runs","body":"quick brown foxes","tags":["Pets"],"year":2005,"sold":true}"#,
-        #"{"title":"memories\\.bob","body":"Ärger","tags":["carpets"],"year":-3.5,"v":[3,4]}"#,
+        #"{"title":"memories\\.bob","body":"Ärger ΟΔΟΣ","tags":["carpets"],"year":-3.5,"v":[3,4]}"#,
         #"{"title":"dogs","year":"soon"}"#,
     ]
 
@@ -43,7 +43,8 @@ import Testing
         ("*", [0, 1, 2]), ("dog", [0, 1]), ("@title:run", [0, 1]), ("@body:fox", [0]),
         ("@body:fox*", [0, 1]), ("@body:*xes", [1]), ("the dog", [0, 1]), ("the", []),
         (#"@body:("quick fox")"#, [0]), (#"@title:memories\.bob"#, [2]), ("@title:memories", []),
-        ("ärger", [2]), ("@tags:{pets}", [0, 1]), ("@tags:{*pets}", [0, 1, 2]),
+        ("ärger", [2]), ("w'?rger'", [2]), ("οδος", [2]), ("@tags:{pets}", [0, 1]),
+        ("@tags:{*pets}", [0, 1, 2]),
         (#"@tags:{a\-b | car*}"#, [0, 2]), ("@sold:{true}", [1]), ("ismissing(@sold)", [0, 2]),
         ("@year:[1999 2005]", [0, 1]), ("@year:[(1999 +inf]", [1]), ("@year:[-inf 0]", [2]),
         ("-@tags:{pets}", [2]), ("quick -brown", [0]), ("brown | @year:[-4 -3]", [1, 2]),
@@ -58,6 +59,33 @@ import Testing
         let origin = "PARAMS 2 q " + String(repeating: "\0", count: 8)
         #expect(try matches("@v:[VECTOR_RANGE 24 $q]", origin) == [0])
         #expect(try matches("@v:[VECTOR_RANGE 25 $q]", origin) == [0, 2])
+    }
+
+    @Test func `the cosine of huge and tiny vectors is exact, and NaN is refused`() throws {
+        func blob(_ values: Float...) -> [UInt8] {
+            values.flatMap { value in (0..<4).map { UInt8(value.bitPattern >> (8 * $0) & 0xFF) } }
+        }
+        let schema = try IndexSchema(
+            Self.words("SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 2 DISTANCE_METRIC COSINE"))
+        let words = [Array("*=>[KNN 1 @v $q]".utf8)] + Self.words("DIALECT 2 PARAMS 2 q")
+        let clause = try #require(try SearchRequest((words + [blob(1, 1)])[...], schema).vector)
+        for vector in [blob(1e20, 1e20), blob(1e-25, 1e-25)] {
+            let distance = clause.distance(to: vector.span)
+            #expect(distance < 1e-6)
+        }
+        #expect(throws: QueryError.self) {
+            try SearchRequest((words + [blob(.nan, 1)])[...], schema)
+        }
+    }
+
+    @Test func `patterns stop on values that would take minutes`() throws {
+        let patterns = (0..<200).map { "*" + String(repeating: "a", count: 240) + "b\($0)*" }
+        let request = try request("@tags:{\(patterns.joined(separator: "|"))}")
+        let text = #"{"tags":["\#(String(repeating: "a", count: 900_000))"]}"#
+        let contents = try #require(KeyContents(.array([.integer(0), .bulk(text)]), isJSON: true))
+        let matcher = Matcher(request, nowMs: 0)
+        _ = matcher.verdict(on: request.schema.row(of: contents))
+        #expect(matcher.isExhausted)
     }
 
     private static let refusals: [(String, String)] = [

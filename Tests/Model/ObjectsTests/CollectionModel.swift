@@ -32,6 +32,14 @@ struct CollectionModel {
             var stream = if case .stream(let stream) = value { stream } else { StreamValue() }
             defer { value = .stream(stream) }
             return .stream(edit(&stream, count: count))
+        case .document:
+            var members: [HashField] =
+                if case .document(let old) = value { old.members } else { [] }
+            defer { value = .document(DocumentValue(members: members)) }
+            let root = HashEdit.set(
+                DocumentValue.rootName, value: DocumentValue.emptyObject, deadline: .remove)
+            return .document(
+                (value == nil ? [root] : []) + (0..<count).map { _ in edit(document: &members) })
         case .hyperLogLog:
             // Not a sketch, since the union of two is slow in debug builds.
             let bytes = name()
@@ -56,6 +64,17 @@ struct CollectionModel {
         }
         edits.set(stream.metadata)
         return edits
+    }
+
+    private mutating func edit(document members: inout [HashField]) -> HashEdit {
+        let member = HashField(name: name(), value: Site.bytes("\(number(0..<99))"))
+        guard !random.oneIn(4) else {
+            members.removeAll { $0.name == member.name }
+            return .remove(member.name)
+        }
+        let index = members.firstIndex { $0.name == member.name }
+        if let index { members[index] = member } else { members.append(member) }
+        return .set(member.name, value: member.value, deadline: .remove)
     }
 
     private mutating func name() -> [UInt8] { [UInt8(97 + number(0..<5))] }

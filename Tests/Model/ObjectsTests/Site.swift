@@ -32,6 +32,7 @@ struct Site {
         case .sortedSet(let members): words = members.map { "\(text($0.member))=\($0.score)" }
         case .list(let elements): words = elements.map(text)
         case .stream(let stream): words = stream.entries.map { text($0.fields[1]) }
+        case .document(let document): words = [text(document.text)]
         }
         return words.joined(separator: " ")
     }

@@ -59,7 +59,12 @@ extension ProcessTests {
                     return try commands.map { _ in try client.reply() }
                 }
                 for (index, command) in commands.enumerated() {
-                    #expect(replies[0][index] == replies[1][index], "\(command)")
+                    var expected = replies[1][index]
+                    // Redis has these with its modules.
+                    if command == "ACL CAT", case .array(let names) = expected {
+                        expected = .array(names + [.bulk("json"), .bulk("search")])
+                    }
+                    #expect(replies[0][index] == expected, "\(command)")
                 }
             }
         }

@@ -39,12 +39,13 @@ import Testing
     @Test func `every bug has a search or a test that injects it`() throws {
         #expect(BugSearch.all.allSatisfy { !$0.checkers.isEmpty && $0.seedsMax > 0 })
         let folder = URL(filePath: #filePath).deletingLastPathComponent().appending(
-            path: "../../Data/EngineTests")
+            path: "../../Data")
         for bug in InjectedBug.allCases {
             guard let test = bug.row.test else { continue }
-            let text = try String(
-                contentsOf: folder.appending(path: test + ".swift"), encoding: .utf8)
-            let isInjected = text.contains(".\(bug)")
+            let isInjected = ["EngineTests", "SearchTests"].contains { target in
+                let file = folder.appending(path: "\(target)/\(test).swift")
+                return (try? String(contentsOf: file, encoding: .utf8))?.contains(".\(bug)") == true
+            }
             #expect(isInjected, "\(test) does not inject \(bug)")
         }
     }

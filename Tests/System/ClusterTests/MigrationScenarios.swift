@@ -213,7 +213,7 @@ extension ClusterScenarios.MigrationScenarios {
         try node.call("SET", "own", "1")
         try writeAOF(
             [
-                "SET flushed 1", "FLUSHALL", "SET a x", "INCR a", "JSON.SET s . 1", "SHUTDOWN",
+                "SET flushed 1", "FLUSHALL", "SET a x", "INCR a", "TS.ADD s 1 1", "SHUTDOWN",
                 "SET moved 1", "MOVE moved 1", "SELECT 1", "SET a other", "FLUSHDB", "SELECT 20",
                 "SET far 1",
                 "SELECT 2", "SET back 2 PXAT 4102444800123", "MOVE back 0", "SELECT 0",
@@ -222,7 +222,7 @@ extension ClusterScenarios.MigrationScenarios {
         let run = try shell("dump import log", in: node.folder, node)
         #expect(run.ending == .exited(3), "\(run.errors)")
         for reason in [
-            "INCR rejected with ERR", "command JSON.SET: 's'", "command SHUTDOWN",
+            "INCR rejected with ERR", "command TS.ADD: 's'", "command SHUTDOWN",
             "in database 20", "incomplete command",
         ] {
             #expect(run.output.contains(reason), "\(run.output)")

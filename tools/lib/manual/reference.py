@@ -22,6 +22,7 @@ GROUPS = {
     "cluster": "Cluster",
     "pubsub": "Pub/sub",
     "scripting": "Scripting",
+    "json": "JSON",
 }
 # Their samples appear only after an error, a hint or a comparison.
 SPARSE_METRICS = ["martlet_error_replies_total", "martlet_hints", "martlet_anti_entropy_held_back"]

@@ -14,7 +14,8 @@ LONG_TESTS = Path(__file__).with_name("long.txt")
 DETERMINISTIC = [
     "AccessControl", "AntiEntropy", "Backups", "Causality", "Consensus", "Engine", "Essentials",
     "Following", "Fuzz", "Histories", "Jobs", "Membership", "Objects", "PeerProtocol", "Placement",
-    "RDB", "RESP", "Replication", "Repository", "Sessions", "Simulator", "martlet_sim",
+    "Query", "RDB", "RESP", "Replication", "Repository", "Search", "Sessions", "Simulator",
+    "martlet_sim",
 ]
 # Their suites start servers, and a process runs one test of them at a time.
 SERIAL = ["ClusterTests.ClusterScenarios", "ServerTests.ProcessTests"]

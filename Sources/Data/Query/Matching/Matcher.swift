@@ -27,6 +27,14 @@ public final class Matcher {
     /// The usual parameters of BM25 (Robertson and Zaragoza, 2009).
     private static let (saturation, lengthShare) = (1.2, 0.75)
 
+    /// About half a second.
+    private static let workMax = 256 << 20
+
+    /// The bytes that it may have compared so far.
+    public private(set) var work = 0
+    /// Whether it has stopped comparing, so that its results are wrong.
+    public var isExhausted: Bool { work > Self.workMax }
+
     public let request: SearchRequest
     private let nowMs: UInt64
     private lazy var stemmer = Stemmer()
@@ -131,9 +139,16 @@ public final class Matcher {
         }
     }
 
+    private func spend(_ amount: Int) -> Bool {
+        work += amount
+        return !isExhausted
+    }
+
     /// How many of the field's values pass the leaf's test.
     private func count(_ leaf: Int, in field: Int, of row: borrowing Row, upTo limit: Int) -> Int {
         let (test, bytes) = (request.leaves[leaf].test, row.bytes)
+        let passes = if case .phrase(let words) = test { words.count } else { 1 }
+        guard spend(passes * row.fields[field].values.count) else { return 0 }
         var count = 0
         func add(_ isMatch: Bool) -> Bool {
             if isMatch { count += 1 }
@@ -160,7 +175,8 @@ public final class Matcher {
     func accepts(_ term: ArraySlice<UInt8>, _ test: Leaf.Test, in field: Int) -> Bool {
         switch test {
         case .numbers, .phrase: return true
-        case .pattern(let pattern): return !term.isEmpty && pattern.matches(term)
+        case .pattern(let pattern):
+            return !term.isEmpty && spend(term.count * pattern.parts.count) && pattern.matches(term)
         case .word(let word, let stem):
             return term == word[...]
                 || term.starts(with: stem.prefix) && !fields[field].has(.noStem)

@@ -57,7 +57,7 @@ struct Stem: Sendable {
 struct TermPattern: Sendable {
     enum Part: Sendable, Equatable {
         case byte(UInt8)
-        case anyByte
+        case anyCharacter
         case anyBytes
     }
 
@@ -82,8 +82,11 @@ struct TermPattern: Sendable {
             if part == .anyBytes {
                 (place, star) = (place + 1, (place + 1, index))
                 if place == parts.count { return true }
-            } else if part == .anyByte || part == .byte(term[index]) {
+            } else if part == .byte(term[index]) {
                 (place, index) = (place + 1, index + 1)
+            } else if part == .anyCharacter {
+                (place, index) = (place + 1, index + 1)
+                while index < term.endIndex, UTF8.isContinuation(term[index]) { index += 1 }
             } else {
                 guard let last = star else { return false }
                 (place, index, star) = (last.place, last.index + 1, (last.place, last.index + 1))

@@ -57,7 +57,8 @@ extension SearchRequest {
 
     /// The first match, and a string without its quotes. It stops once it has more than `sizeMax`.
     private func text(at path: JSONPath, of contents: KeyContents, sizeMax: Int) -> [UInt8]? {
-        guard let document = contents.document, let matches = contents.matches(of: path),
+        guard let document = contents.document,
+            let matches = contents.matches(of: path, sharers: outputs.count),
             let first = matches.first
         else { return nil }
         if showsAllMatches {

@@ -41,10 +41,11 @@ public struct VectorClause: Sendable {
         guard metric != .euclidean else { return squaredDistance(from: vector.span, to: other) }
         let (dot, otherSquare) = products(of: vector.span, and: other)
         guard metric == .cosine else { return 1 - dot }
-        let lengths = (Double(square) * Double(otherSquare)).squareRoot()
-        guard lengths > 0 else { return 1 }
-        let distance = Float(1 - Double(dot) / lengths)
+        let cosine =
+            square.isNormal && otherSquare.isNormal
+            ? Double(dot) / (Double(square) * Double(otherSquare)).squareRoot()
+            : preciseCosine(of: vector.span, and: other)
         // Rounding can take the cosine past ±1.
-        return distance.isNaN ? distance : min(max(distance, 0), 2)
+        return cosine.isNaN ? 1 : min(max(Float(1 - cosine), 0), 2)
     }
 }

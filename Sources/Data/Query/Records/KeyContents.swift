@@ -72,10 +72,10 @@ public struct KeyContents: Sendable {
 
     func field(named name: [UInt8]) -> HashField? { fields.first { $0.name == name } }
 
-    /// Nil if the path is too expensive.
-    func matches(of path: JSONPath) -> [Range<Int>]? {
+    /// Nil if the path is too expensive: see `PathEvaluator.init`.
+    func matches(of path: JSONPath, sharers: Int = 1) -> [Range<Int>]? {
         guard let document else { return [] }
-        var evaluator = PathEvaluator(document)
+        var evaluator = PathEvaluator(document, sharers: path.isDefinite ? 1 : sharers)
         return try? evaluator.matches(of: path).map(\.value)
     }
 

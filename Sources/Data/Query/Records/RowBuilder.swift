@@ -1,6 +1,7 @@
 internal import MartletDocuments
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletKernels
 internal import MartletObjects
 
 extension IndexSchema {
@@ -13,7 +14,7 @@ extension IndexSchema {
         bytes.appendVarint(contents.deadlineMs ?? 0)
         for (index, field) in fields.enumerated() {
             var value = FieldValue(field, tokenizer)
-            value.read(contents)
+            value.read(contents, sharers: indefiniteCount)
             if contents.uncertainFields >> index & 1 == 1 { value.flags.insert(.uncertain) }
             if injected(.indexesIncrementsByValue) { value.flags.remove(.uncertain) }
             value.encode(into: &bytes)
@@ -43,11 +44,12 @@ private struct FieldValue {
         (self.field, self.tokenizer) = (field, tokenizer)
     }
 
-    mutating func read(_ contents: KeyContents) {
+    mutating func read(_ contents: KeyContents, sharers: Int) {
         var isValid = true
         if let path = field.path {
             guard let document = contents.document else { return }
-            isValid = contents.matches(of: path).map { add($0, of: document) } ?? false
+            isValid =
+                contents.matches(of: path, sharers: sharers).map { add($0, of: document) } ?? false
         } else if let stored = contents.field(named: field.identifier) {
             deadlineMs = stored.deadlineMs
             isValid = stored.value.count <= Self.sizeMax && add(stored.value)
@@ -74,7 +76,7 @@ private struct FieldValue {
             add(number)
         case .vector(let format):
             flags.insert(.present)
-            return text.count == format.size
+            return text.count == format.size && isFinite(text.span)
         case .tag(let separator):
             noteFirst(text)
             let parts = separator.map {

@@ -18,6 +18,8 @@ public struct IndexSchema: Sendable {
     private(set) var tokenizer = Tokenizer.english
     /// The top-level members or the fields of a hash that it reads, each once; nil for all.
     public private(set) var sources: [[UInt8]]?
+    /// The fields whose paths can have several matches.
+    private(set) var indefiniteCount = 0
     private var stopWords: [[UInt8]]?
     /// Options that only save Redis memory.
     private var options: [String] = []
@@ -39,6 +41,7 @@ public struct IndexSchema: Sendable {
             }
             fields.append(field)
         } while !reader.isAtEnd
+        indefiniteCount = fields.count { $0.path?.isDefinite == false }
         sources = isJSON ? fields.compactMap(\.path).members : fields.map(\.identifier).distinct
     }
 

@@ -28,7 +28,9 @@ struct Tokenizer: Sendable {
         if text.contains(where: { $0 >= 0x80 }),
             let string = String(validating: text, as: UTF8.self)
         {
-            return Array(string.lowercased().utf8)
+            // The final sigma has no capital of its own.
+            let scalars = string.lowercased().unicodeScalars.map { $0 == "ς" ? "σ" : $0 }
+            return Array(String(String.UnicodeScalarView(scalars)).utf8)
         }
         return text.map(lowercased)
     }

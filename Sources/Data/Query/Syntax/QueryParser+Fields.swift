@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletKernels
 internal import MartletRESP
 
 /// Clauses that name their fields: tags, numbers and vectors.
@@ -185,6 +186,7 @@ extension QueryParser {
                 "the query vector has \(bytes.count) bytes, and the field's have \(format.size)"
             )
         }
+        guard isFinite(bytes.span) else { throw QueryError("the query vector is not finite") }
         vector = VectorClause(field: field, bytes, format.metric)
     }
 

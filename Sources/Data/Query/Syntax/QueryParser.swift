@@ -248,7 +248,7 @@ struct QueryParser {
         while let byte = rest.popFirst() {
             switch byte {
             case UInt8(ascii: "*"): parts.append(.anyBytes)
-            case UInt8(ascii: "?"): parts.append(.anyByte)
+            case UInt8(ascii: "?"): parts.append(.anyCharacter)
             case UInt8(ascii: "\\"): parts.append(.byte(rest.popFirst() ?? byte))
             default: parts.append(.byte(byte))
             }

@@ -99,6 +99,9 @@ final class QueryRun {
     }
 
     private func noteFailure(_ failure: QueryFailure, isLatest: Bool) {
+        guard failure.cause != .tooExpensive else {
+            return end("ERR", QueryFailure.tooExpensiveText)
+        }
         // The deadline has come, and an earlier failure tells why.
         if failure.cause != .timedOut { lastFailure = failure }
         if failure.cause != .moved, failure.cause != .timedOut { service.avoid(failure.node) }
@@ -129,7 +132,7 @@ final class QueryRun {
             end("TRYAGAIN", "the replicas differ in too many keys: wait for their repair")
         case .unindexed:
             end("TRYAGAIN", "the index is being built, and scanning the keys has timed out")
-        case .timedOut, nil:
+        case .timedOut, .tooExpensive, nil:
             end("TRYAGAIN", "the query has timed out: narrow it, or raise its TIMEOUT")
         }
     }

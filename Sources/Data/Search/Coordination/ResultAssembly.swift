@@ -19,6 +19,7 @@ final class ResultAssembly {
         var indexedShare = 1.0
         fileprivate var ranking: Ranking
         fileprivate var size = 0
+        fileprivate var isExhausted = false
     }
 
     /// A key to read, and what evaluating it needs.
@@ -116,6 +117,7 @@ final class ResultAssembly {
                     item, KeyContents(reply, isJSON: request.schema.isJSON), matcher,
                     sizeMax: sizeMax)
             }
+            summary.isExhausted = matcher.isExhausted
             return summary
         } done: { [self] updated in
             guard let updated else {
@@ -123,6 +125,9 @@ final class ResultAssembly {
             }
             guard updated.size <= sizeMax else {
                 return finish(.failure(.replyTooLarge(sizeMax: sizeMax)))
+            }
+            guard !updated.isExhausted else {
+                return finish(.failure(CommandFailure("ERR " + QueryFailure.tooExpensiveText)))
             }
             summary = updated
             guard summary.size > heldSize + Self.loopSizeMax else { return next() }

@@ -46,11 +46,13 @@ struct CandidatePage: Sendable {
 
     /// Visits the candidates that a checker has too.
     private func forEach(in check: Check, _ share: KeyShare?, _ body: (Candidate) -> Void) {
-        for candidate in candidates
-        where check.slots.contains(candidate.position)
-            && share?.contains(key(of: candidate).bytes) ?? true
-        {
-            body(candidate)
+        var rest = candidates[...]
+        for run in check.slots.ranges.map(SlotSet.positions(of:)) {
+            rest = rest.drop { $0.position < run.lowerBound }
+            for candidate in rest.prefix(while: { $0.position <= run.upperBound })
+            where share?.contains(key(of: candidate).bytes) ?? true {
+                body(candidate)
+            }
         }
     }
 

@@ -66,6 +66,9 @@ struct CandidateReader {
                 QueryFailure(
                     node: order.own.node, cause: isOverScanLimit ? .unindexed : .unreadable))
         }
+        guard !matcher.isExhausted else {
+            return .failure(QueryFailure(node: order.own.node, cause: .tooExpensive))
+        }
         page.disputed += logged.filter { [order] key in
             order.own.slots.contains(key.position) && order.index.covers(key)
         }
@@ -155,9 +158,9 @@ struct CandidateReader {
     /// Counts work of about a nanosecond each. Returns false if the page ends before the position.
     private mutating func spend(_ amount: Int, at position: Position) -> Bool {
         let isFull =
-            work > Self.workMax || page.candidates.count >= limits.pageCountMax
+            work + matcher.work > Self.workMax || page.candidates.count >= limits.pageCountMax
             || page.bytes.count > Self.sizeMax
-        guard !isFull || position == last else {
+        guard !isFull || position == last ?? position else {
             page.next = position
             return false
         }
@@ -174,7 +177,7 @@ struct CandidateReader {
         -> Bool
     {
         let position = Position(ownerAt: 0, in: owner)
-        guard spend(256 + record.count * (1 + request.leaves.count), at: position) else {
+        guard spend(256 + record.count + 16 * request.leaves.count, at: position) else {
             return false
         }
         var isRead = order.isLead || order.driver != nil
@@ -220,7 +223,12 @@ struct CandidateReader {
         guard let clause = request.vector, !unmeasured.isEmpty else { return }
         let (bytes, owners) = (page.bytes, unmeasured.map { page.candidates[$0].owner })
         let prefix = order.index.keys.vectors(of: clause.field)
-        try view.snapshot.lookUp(under: prefix, owners.indices, owner: { bytes[owners[$0]] }) {
+        let end = page.next ?? order.positions.upperBound
+        let share = Double(end.rawValue - order.positions.lowerBound.rawValue) / Double(UInt64.max)
+        let fitsCache = Double(owners.count * clause.size) <= share * Double(limits.cachedSizeMax)
+        try view.snapshot.lookUp(
+            under: prefix, owners.indices, fillsCache: fitsCache, owner: { bytes[owners[$0]] }
+        ) {
             index, vectors in
             let (place, distance) = (unmeasured[index], clause.distance(to: vectors))
             page.candidates[place].distance = distance

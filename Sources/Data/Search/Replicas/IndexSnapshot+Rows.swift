@@ -30,7 +30,8 @@ extension IndexSnapshot {
     ///
     /// - Parameter owner: ascending by its index, which `body` gets.
     func lookUp(
-        under prefix: [UInt8], _ indices: Range<Int>, owner: (Int) -> ArraySlice<UInt8>,
+        under prefix: [UInt8], _ indices: Range<Int>, fillsCache: Bool = false,
+        owner: (Int) -> ArraySlice<UInt8>,
         _ body: (Int, Span<UInt8>) -> Bool
     ) throws(ReadFailure) {
         // A point read uses filters and the cache. A seek costs as much as a few steps of a scan.
@@ -46,7 +47,7 @@ extension IndexSnapshot {
         }
         var (index, steps) = (indices.lowerBound, 0)
         let end = prefix + owner(indices.upperBound - 1) + [0]
-        try scan(IndexKeys.family, from: prefix + owner(index), to: end, fillsCache: false) {
+        try scan(IndexKeys.family, from: prefix + owner(index), to: end, fillsCache: fillsCache) {
             name, record in
             let found = name.extracting(prefix.count..<name.count)
             while index < indices.upperBound {

@@ -145,11 +145,13 @@ final class NodeServices: Sendable {
         jobWorkers = WorkerPool(
             name: "jobs", threads: min(hosts.count, 4), queueMax: 256, isBackground: true)
         queryWorkers = WorkerPool(name: "queries", threads: max(hosts.count, 2), queueMax: 4096)
+        var limits = QueryLimits()
+        limits.cachedSizeMax = storage.options.blockCacheBytes / 2
         indexes = NodeIndexes(
             RocksDBIndexes(storage: storage) { [reachability] in
                 log.error("an index cannot be read", ["reason": .describing($0)])
                 reachability.noteDamage(nowNs: SystemClock.monotonicNs())
-            })
+            }, limits: limits)
     }
 
     var shardCount: Int { hosts.count }

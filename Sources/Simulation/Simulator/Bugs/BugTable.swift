@@ -134,16 +134,16 @@ extension InjectedBug {
                 needs: [.searches])
         case .comparesOnlyMatches:
             Row(
-                "replicas compare only the keys that match the whole query", [.queriesExact],
-                seeds: 3000, needs: [.searches, .racingWrites], faults: [.loss, .oneWayCut])
+                "replicas compare only the keys that match the whole query",
+                test: "DivergedReplicaTests")
         case .keepsBestBeforeChecking:
             Row(
                 "a lead keeps its best keys before they are checked", [.queriesExact], seeds: 1000,
                 needs: [.searches])
         case .indexesIncrementsByValue:
             Row(
-                "an incremented field is found only by each replica's own sum", [.queriesExact],
-                seeds: 3000, needs: [.searches, .racingWrites], faults: [.loss, .oneWayCut])
+                "an incremented field is found only by each replica's own sum",
+                test: "DivergedReplicaTests")
         case .replacesDocuments:
             Row(
                 "a write to one member replaces the whole document", [.queriesExact], seeds: 300,

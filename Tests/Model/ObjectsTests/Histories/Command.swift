@@ -89,6 +89,7 @@ enum Command: Hashable {
         case .setIfAbsent(let ttl):
             return .assign(text, deadline: ttl.map { .set(nowMs + $0) } ?? .remove, ifAbsent: true)
         case .add(.hash, _): return .edit(.hash([.set(name, value: text, deadline: .remove)]))
+        case .add(.document, _): fatalError("documents merge by the rules of hashes")
         case .add(.set, _): return .edit(.set([.add(name)]))
         case .add(.sortedSet, _): return .edit(.sortedSet([.set(name, score: Double(value))]))
         case .add(.list, _): return .edit(.list([.pushLast([name])]))
@@ -156,6 +157,7 @@ extension Shown {
         case .set(let all), .list(let all): for name in all { values[text(name), default: 0] += 1 }
         case .sortedSet(let all): for one in all { values[text(one.member)] = Int(one.score) }
         case .stream(let stream): for entry in stream.entries { values[text(entry.fields[1])] = 1 }
+        case .document: fatalError("no history has a document")
         }
     }
 }

@@ -181,7 +181,8 @@ def object_mapper(name, first, second):
         person(city="Oslo" if age < 32 else "Lima", age=age, about=text).save()
     yield
     person = define(second)
-    assert [each.age for each in person.find(person.city == "Oslo").sort_by("-age").all()] == [31, 30]
+    found = person.find(person.city == "Oslo").sort_by("-age").all()
+    assert [each.age for each in found] == [31, 30]
     person.find(person.about % "cat").first().update(city="Oslo")
     assert person.find((person.city == "Oslo") & (person.age > 30)).count() == 2
     assert len(list(person.all_pks())) == 3
