@@ -101,9 +101,10 @@ import Testing
             """)
     }
 
-    @Test mutating func `a dump restores the document`() throws {
+    @Test mutating func `a dump restores the document`() {
         expect(#"JSON.SET d $ {"b":[1.5],"a":"\u0000"} → OK"#)
-        let payload = try #require(store.run(line: "DUMP d").bulkBytes)
+        let payload: [UInt8] =
+            if case .bulk(let bytes) = store.run(line: "DUMP d") { bytes } else { [] }
         #expect(store.run(["RESTORE", "e", "0"].map { Array($0.utf8) } + [payload]) == .ok)
         expect(#"JSON.GET e → {"b":[1.5],"a":"\u0000"}"#)
     }

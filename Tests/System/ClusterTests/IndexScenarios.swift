@@ -108,7 +108,7 @@ extension ClusterScenarios.IndexScenarios {
             ["EXEC"],
             ["EVAL", "return redis.call('JSON.SET', KEYS[1], '$.year', 4000)", "1", "book:13"],
         ])
-        #expect(!replies.contains(where: \.isError))
+        #expect(replies.allSatisfy { !$0.isError })
         #expect(try search(node) == result(99, 3, 13))
         #expect(try listener.receive().items?.last == .bulk("json.numincrby"))
 

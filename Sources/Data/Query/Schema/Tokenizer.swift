@@ -13,9 +13,9 @@ struct Tokenizer: Sendable {
     private let stopWords: Set<[UInt8]>
     private let stopWordSizeMax: Int
 
-    init(stopWords: [[UInt8]]) {
-        self.stopWords = Set(stopWords)
-        stopWordSizeMax = stopWords.reduce(0) { max($0, $1.count) }
+    init(stopWords words: [[UInt8]]) {
+        stopWords = Set(words)
+        stopWordSizeMax = words.reduce(0) { max($0, $1.count) }
     }
 
     /// Letters, digits, `_` and all that is not ASCII. A backslash makes any other byte one.

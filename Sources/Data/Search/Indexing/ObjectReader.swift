@@ -59,6 +59,7 @@ struct ObjectReader {
         }
         // It was last written below feature level 4.
         var assembly = CellAssembly(outline: head, prefixSize: prefix.count)
+        // After a failure some cells are missing, which `finish` notices.
         try? snapshot.scan(
             .objects, from: prefix, to: RecordKey.end(ofCells: prefix), fillsCache: false
         ) {

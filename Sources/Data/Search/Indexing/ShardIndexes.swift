@@ -271,6 +271,7 @@ public struct ShardIndexes: ShardIndexer {
         }
         step = .sweep
         return {
+            // The storage reports a failure, and `finish` repeats the step.
             try? IndexChunk(
                 sweeping: index, sweep.slots, from: sweep.next, storage.snapshot(),
                 allowance: allowance)

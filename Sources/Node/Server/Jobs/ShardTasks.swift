@@ -1,6 +1,5 @@
 internal import MartletCommands
 internal import MartletEngine
-internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement

@@ -193,7 +193,9 @@ extension Scanner.Walk {
         switch command {
         case .scan, .export:
             guard case .page(let page) = ScanAnswer(reply) else { return false }
-            if command == .export { unfetched += page.keys } else { keys += page.keys }
+            // A fetch would put the key of a `KeyGroup` into the history.
+            let own = page.keys.filter { !ObjectKey($0).mayBeStaged }
+            if command == .export { unfetched += own } else { keys += page.keys }
             cursor = page.next?.rawValue ?? 0
             return page.next == nil
         case .keys:
