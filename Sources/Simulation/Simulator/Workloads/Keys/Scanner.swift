@@ -4,6 +4,7 @@ internal import MartletEssentials
 internal import MartletHistories
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// A client that goes through all keys, page by page, at one node or another: by SCAN, KEYS or
 /// RANDOMKEY, or as `martlet-dump export` does: by SCAN, and DEXPORT of each key.
