@@ -12,7 +12,7 @@ import Testing
     /// Each form of each command that writes and can have several steps. `B` is a second key.
     private static let examples = """
         del a B; unlink a B; mset a 1; mset a 1 B 2; msetnx a 1; msetnx a 1 B 2; rename a B
-        msetex 1 a 1 nx; msetex 2 a 1 B 2 ex 9
+        msetex 1 a 1 nx; msetex 2 a 1 B 2 ex 9; json.mset a $ 1; json.mset a $ 1 B $ 2
         renamenx a B; copy a B; copy a B db 1; move a 1; sort a; sort a store B; sort a by w* store B
         sort a get w* store B; bitop or a B; bitop not a B; smove a B m; sunionstore a B
         sinterstore a B; sdiffstore a B; zunionstore a 1 B weights 0.5; zinterstore a 1 B
