@@ -80,7 +80,7 @@ public struct ShardIndexes: ShardIndexer {
 
     // MARK: Topologies
 
-    /// The last run may have ended before it deleted an index that was dropped.
+    /// Deletes the records of dropped indexes, which a crash can leave behind.
     public mutating func start(_ writes: inout IndexWrites) {
         var first: UInt32 = 1
         for end in topology.indexes.all.map(\.id) + [topology.indexes.lastID + 1] {
