@@ -89,7 +89,7 @@ import Testing
         #expect(try resolve("x", connection: "R ALL", command: "R DEFAULT").r == 2)
     }
 
-    @Test func `numbers that are lowered along with n wait until it has dropped`() throws {
+    private func threeMembers() throws -> Topology {
         var three = Self.topology
         for number in 3...4 {
             let joiner = MemberDescription(
@@ -99,6 +99,21 @@ import Testing
                 zone: "", weight: 100)
             three = try three.applying(.join(joiner), clusterIsEmpty: true)
         }
+        return three
+    }
+
+    @Test func `quorums overlap among the old replicas while the default n drops`() throws {
+        let lowered = try threeMembers().applying(.replicate(n: 1), clusterIsEmpty: false)
+        let rules = ConsistencyRules(
+            settings: Consistency(r: 1, w: 1, timeoutMs: 1000), topology: lowered)
+        let wanted = ConsistencyOverride()
+        for found in [rules.resolve(wanted), rules.resolve(wanted, for: [1])] {
+            #expect(found.bounded(by: 3).r == 2 && found.bounded(by: 3).w == 2)
+        }
+    }
+
+    @Test func `numbers that are lowered along with n wait until it has dropped`() throws {
+        var three = try threeMembers()
         func numbers(n: Int, _ asked: String = "") throws -> [Int] {
             let change = TopologyChange.setKeyspace(
                 prefix: [1], try wanted("R 1 W 1").quorums, n: .number(n))

@@ -50,7 +50,9 @@ public struct ConsistencyRules: Sendable {
     }
 
     /// Whether quorums may differ between keys.
-    public var dependsOnKey: Bool { !keyspaces.isEmpty || !tiers.counts.prefixes.isEmpty }
+    public var dependsOnKey: Bool {
+        !keyspaces.isEmpty || !tiers.counts.prefixes.isEmpty || formerKeyspaces?.isEmpty == false
+    }
 
     /// - Parameter wanted: the overrides of the command and its connection.
     public func resolve(_ wanted: ConsistencyOverride, for key: [UInt8]) -> Consistency {
@@ -178,7 +180,9 @@ public struct ConsistencyRules: Sendable {
 
     /// The quorums for keys outside any keyspace.
     public func resolve(_ wanted: ConsistencyOverride) -> Consistency {
-        settings.replaced(by: wanted)
+        guard isMoving else { return settings.replaced(by: wanted) }
+        let stored = min(tiers.counts.count(of: []), rowSize)
+        return settings.meeting(among: stored, nil).replaced(by: wanted)
     }
 }
 
