@@ -25,7 +25,9 @@ final class LoopQueries: QueryHost {
     var rules: ConsistencyRules { process.shards[place.shard].rules }
     var now: Now { host.now }
     var isEpochConfirmed: Bool { host.isEpochConfirmed }
-    var isVerified: Bool { cluster[place.node].disk.gaps.isEmpty }
+    var isVerified: Bool {
+        process.shards.indices.allSatisfy { process.shards[$0].plane.readUnverifiedCount() == 0 }
+    }
 
     func canReach(_ node: NodeNumber) -> Bool { host.canReach(node) }
 
