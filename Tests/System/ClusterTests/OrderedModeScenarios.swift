@@ -1,4 +1,5 @@
 import MartletRESP
+import Synchronization
 import Testing
 
 extension ClusterScenarios {
@@ -10,11 +11,16 @@ extension ClusterScenarios.OrderedModeScenarios {
     private static let clients = 6
 
     /// Sends the same commands through every node at once, in pipelines of ten.
-    private func race(_ ports: [UInt16], _ commands: [[String]]) throws -> [[Reply]] {
+    ///
+    /// - Parameter begun: called by each client after its first pipeline.
+    private func race(
+        _ ports: [UInt16], _ commands: [[String]], begun: @escaping @Sendable () -> Void = {}
+    ) throws -> [[Reply]] {
         try concurrently(Self.clients) { client in
             let connection = try RedisConnection(port: ports[client % ports.count])
-            return try stride(from: 0, to: commands.count, by: 10).flatMap {
-                try connection.pipeline(Array(commands[$0...].prefix(10)))
+            return try stride(from: 0, to: commands.count, by: 10).flatMap { start in
+                defer { if start == 0 { begun() } }
+                return try connection.pipeline(Array(commands[start...].prefix(10)))
             }
         }
     }
@@ -146,9 +152,13 @@ extension ClusterScenarios.OrderedModeScenarios {
         let cluster = try Cluster(nodes: 3)
         let ports = Array(cluster.ports.dropFirst())
         let commands = (0..<500).map { ["INCR", "count\($0 % 5)"] }
-        let load = Background { Result { try race(ports, commands) } }
-        try wait(for: "the first increments") {
-            try cluster[1].call("EXISTS", "count4") == .integer(1)
+        let begunCount = Mutex(0)
+        let load = Background {
+            Result { try race(ports, commands) { begunCount.withLock { $0 += 1 } } }
+        }
+        // A key's first writes take no locks. If two collide, only the third replica can decide.
+        try wait(for: "both nodes to write every key") {
+            begunCount.withLock { $0 == Self.clients }
         }
         if isKilled { cluster[0].kill() } else { cluster[0].pause() }
         let replies = try load.join().get().joined()
