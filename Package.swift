@@ -211,7 +211,8 @@ let package = Package(
         .target(
             name: module("CRocksDBEvents"), path: sources("CRocksDBEvents"),
             exclude: [
-                "backups", "blocks", "checksum", "events", "files", "ingest", "memtable", "order",
+                "backups", "block_size", "blocks", "checksum", "events", "files", "ingest",
+                "memtable", "order",
                 "snapshots", "table_file", "tables", "versions", "yield",
             ].map { $0 + ".cc" },
             linkerSettings: rocksDB.map { .linkedLibrary($0) }

@@ -2,6 +2,7 @@
 // compile time.
 
 #include "backups.cc"
+#include "block_size.cc"
 #include "blocks.cc"
 #include "checksum.cc"
 #include "events.cc"

@@ -198,6 +198,10 @@ internal import MartletRecords
         unsafe rocksdb_options_set_memtable_prefix_bloom_size_ratio(all, 0.02)
         unsafe rocksdb_options_set_memtable_whole_key_filtering(all, 1)
         unsafe rocksdb_options_set_block_based_table_factory(all, table)
+        // Vectors and journals are read in runs. A block of 4 KiB would hold two or three vectors.
+        if family == .trees {
+            unsafe martlet_options_fill_blocks(UnsafeMutableRawPointer(all), 16, 32 << 10)
+        }
 
         unsafe martlet_options_yield_between_blocks(UnsafeMutableRawPointer(all))
 
