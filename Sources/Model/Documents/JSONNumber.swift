@@ -23,16 +23,19 @@ public enum JSONNumber: Sendable, Equatable {
     static func quotient(_ bytes: [UInt8], in range: Range<Int>, digitsBelow limit: UInt64)
         -> Double?
     {
-        let isNegative = bytes[range.lowerBound] == UInt8(ascii: "-")
+        let text = bytes.span.extracting(range)
+        let tenth = limit / 10
+        let isNegative = text[0] == UInt8(ascii: "-")
         var (digits, places) = (UInt64(0), 0)
-        for index in range.dropFirst(isNegative ? 1 : 0) {
-            if bytes[index] == UInt8(ascii: ".") {
-                places = range.upperBound - index - 1
-                continue
+        for index in (isNegative ? 1 : 0)..<text.count {
+            let digit = text[index] &- UInt8(ascii: "0")
+            if digit < 10, digits < tenth {
+                digits = digits &* 10 &+ UInt64(digit)
+            } else if text[index] == UInt8(ascii: ".") {
+                places = text.count - index - 1
+            } else {
+                return nil
             }
-            let digit = bytes[index] &- UInt8(ascii: "0")
-            guard digit < 10, digits < limit / 10 else { return nil }
-            digits = digits * 10 + UInt64(digit)
         }
         guard places < powersOfTen.count else { return nil }
         return Double(digits) / (isNegative ? -powersOfTen[places] : powersOfTen[places])

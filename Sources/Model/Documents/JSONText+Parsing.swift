@@ -135,14 +135,23 @@ private struct Compactor {
                 text.count < 19 || Int64(decimal: Array(text)) != nil
                     || UInt64(String(decoding: text, as: UTF8.self)) != nil
             case .fraction:
-                text.count <= 24 && !text.drop { $0 == UInt8(ascii: "-") }.starts(with: Self.tiny)
-                    && (text.last != UInt8(ascii: "0") || text.dropLast().last == UInt8(ascii: "."))
+                Self.isShortest(fraction: text.span)
             case .exponent: false
             }
         output += isShortest ? text : JSONNumber.real(try scanner.number(from: start)).text[...]
     }
 
-    private static let tiny = Array("0.00000".utf8)
+    /// False if it is long, ends in a needless zero, or begins with `0.00000`.
+    private static func isShortest(fraction text: Span<UInt8>) -> Bool {
+        let (zero, point) = (UInt8(ascii: "0"), UInt8(ascii: "."))
+        guard text.count <= 24, text[text.count - 1] != zero || text[text.count - 2] == point else {
+            return false
+        }
+        let start = text[0] == UInt8(ascii: "-") ? 1 : 0
+        guard text.count >= start + 7 else { return true }
+        for place in 0..<7 where text[start + place] != (place == 1 ? point : zero) { return true }
+        return false
+    }
 
     private mutating func hasRepeatedName(from first: Int) -> Bool {
         func isSame(_ left: Range<Int>, _ right: Range<Int>) -> Bool {

@@ -97,7 +97,13 @@ public struct JSONText: Sendable, Equatable {
             case UInt8(ascii: "{"), UInt8(ascii: "["): depth += 1
             case UInt8(ascii: "}"), UInt8(ascii: "]"): depth -= 1
             case UInt8(ascii: ","), UInt8(ascii: ":"): if depth == 0 { return index }
-            default: break
+            default:
+                // Long arrays of numbers are common. `,` and `:` enclose a number's bytes in ASCII.
+                let (first, count): (UInt8, UInt8) = depth == 0 ? (0x2D, 13) : (0x2C, 15)
+                repeat {
+                    index &+= 1
+                } while index < range.upperBound && bytes[index] &- first < count
+                continue
             }
             index += 1
         }
