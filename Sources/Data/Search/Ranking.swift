@@ -16,7 +16,8 @@ struct Ranking: Sendable {
     private let order: SearchRequest.Order
     private let isDescending: Bool
     private let countMax: Int
-    private var hits: [Hit] = []
+    /// In order after `trim`.
+    private(set) var hits: [Hit] = []
     /// The last that was kept, once some were dropped.
     private var threshold: Hit?
 
@@ -41,30 +42,28 @@ struct Ranking: Sendable {
         if hits.count >= 2 * countMax + 16 { trim() }
     }
 
-    private mutating func trim() {
-        hits = first
+    mutating func trim() {
+        hits = Array(hits.sorted(by: precedes).prefix(countMax))
         if hits.count == countMax { threshold = hits.last }
     }
 
-    /// Makes the hits independent of the page whose bytes they refer to.
+    /// Makes trimmed hits independent of the page whose bytes they refer to.
     mutating func detach() {
-        hits = first.map { hit in
-            var hit = hit
-            (hit.owner, hit.sortKey) = (Array(hit.owner)[...], hit.sortKey.map { Array($0)[...] })
-            return hit
+        for place in hits.indices {
+            hits[place].owner = Array(hits[place].owner)[...]
+            hits[place].sortKey = hits[place].sortKey.map { Array($0)[...] }
         }
-        threshold = hits.count == countMax ? hits.last : nil
+        if threshold != nil { threshold = hits.last }
     }
 
-    /// In order.
-    var first: [Hit] { Array(hits.sorted(by: precedes).prefix(countMax)) }
-
     /// The hits to reply with.
-    func page(of request: SearchRequest) -> ArraySlice<Hit> {
+    mutating func page(of request: SearchRequest) -> ArraySlice<Hit> {
+        trim()
+        guard request.vector?.count != nil else { return hits.dropFirst(request.page.lowerBound) }
         var sorted = Ranking(sorting: request)
-        sorted.hits = first
-        return (request.vector?.count == nil ? sorted.hits : sorted.first).dropFirst(
-            request.page.lowerBound)
+        sorted.hits = hits
+        sorted.trim()
+        return sorted.hits.dropFirst(request.page.lowerBound)
     }
 
     private func precedes(_ left: Hit, _ right: Hit) -> Bool {
@@ -83,6 +82,6 @@ struct Ranking: Sendable {
             }
             return first.lexicographicallyPrecedes(second) != isDescending
         }
-        return left.owner.dropFirst(8).lexicographicallyPrecedes(right.owner.dropFirst(8))
+        return left.owner.span.compare(right.owner, from: 8) < 0
     }
 }

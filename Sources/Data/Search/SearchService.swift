@@ -43,11 +43,11 @@ public final class SearchService: QueryService {
 
     public func search(_ call: QueryCall, done: @escaping (Reply) -> Void) {
         run(call, call.arguments.dropFirst(2), isEstimate: false) {
-            [indexes = replica.indexes] reply in
-            indexes.noteQuery(of: call.index.id, hasFailed: reply.isError)
+            [indexes = replica.indexes, id = call.index.id] reply in
+            indexes.noteQuery(of: id, hasFailed: reply.isError)
             done(reply)
-        } reply: { request, summary in
-            request.reply(total: summary.total, summary.results, in: call.version)
+        } reply: { [version = call.version] request, summary in
+            request.reply(total: summary.total, summary.results, in: version)
         }
     }
 
@@ -79,8 +79,8 @@ public final class SearchService: QueryService {
         guard let index = replica.indexes.index(call.index.id) else {
             return done(.error("ERR no such index"))
         }
-        let request: SearchRequest
-        do { request = try SearchRequest(arguments, index.schema) } catch {
+        let query: IndexQuery
+        do { query = try IndexQuery(arguments, on: index) } catch {
             return done(.error(CommandFailure(error).text))
         }
         // Nothing expires while the cluster follows a Redis.
@@ -89,15 +89,15 @@ public final class SearchService: QueryService {
             indexID: index.id, nowMs: nowMs, isEstimate: isEstimate, arguments: arguments)
         let limitMs = UInt64(ConsistencyOverride.timeoutMsMax)
         task.timeoutMs =
-            request.timeoutMs.map { $0 == 0 ? limitMs : min($0, limitMs) }
+            query.request.timeoutMs.map { $0 == 0 ? limitMs : min($0, limitMs) }
             ?? UInt64(host.rules.resolve(call.consistency).timeoutMs)
-        let run = QueryRun(task, request, index, call.consistency, self) { [host] result in
-            let assembly = ResultAssembly(call, request, nowMs: nowMs, host) { result in
-                switch result {
-                case .success(let summary): done(reply(request, summary))
-                case .failure(let failure): done(.error(failure.text))
-                }
+        let assembly = ResultAssembly(call, query, nowMs: nowMs, host) { result in
+            switch result {
+            case .success(let summary): done(reply(query.request, summary))
+            case .failure(let failure): done(.error(failure.text))
             }
+        }
+        let run = QueryRun(task, query, call.consistency, self) { result in
             switch result {
             case .success(let leads): assembly.begin(with: leads)
             case .failure(let failure): done(.error(failure.text))

@@ -45,6 +45,7 @@ extension DataPlane {
         context.confirmation.isFresh && now.monotonicNs < coordination.confirmedUntilNs
             || context.routing.isAlone
     }
+    public mutating func readIsEpochConfirmed(now: Now) -> Bool { isEpochConfirmed(now: now) }
 
     /// Bytes of decoded objects held in memory.
     public var cacheBytes: Int { store.cache.bytes }

@@ -15,8 +15,7 @@ final class QueryRun {
 
     private unowned let service: SearchService
     private var host: any QueryHost { service.replica.host }
-    private let index: LocalIndex
-    private let request: SearchRequest
+    private let query: IndexQuery
     private let wanted: ConsistencyOverride
     private var task: QueryTask
     private let deadlineNs: UInt64
@@ -33,11 +32,10 @@ final class QueryRun {
 
     /// - Parameter task: with the whole timeout.
     init(
-        _ task: QueryTask, _ request: SearchRequest, _ index: LocalIndex,
-        _ wanted: ConsistencyOverride,
+        _ task: QueryTask, _ query: IndexQuery, _ wanted: ConsistencyOverride,
         _ service: SearchService, done: @escaping (Result<[LeadResult], CommandFailure>) -> Void
     ) {
-        (self.task, self.request, self.index, self.wanted) = (task, request, index, wanted)
+        (self.task, self.query, self.wanted) = (task, query, wanted)
         (self.service, self.done) = (service, done)
         let nowNs = service.replica.host.now.monotonicNs
         (deadlineNs, hedgeNs) = (
@@ -49,10 +47,10 @@ final class QueryRun {
         guard !isOver else { return }
         guard host.now.monotonicNs < deadlineNs else { return giveUp() }
         let map = service.replica.map
-        guard service.replica.indexes.index(index.id) != nil else {
+        guard service.replica.indexes.index(task.indexID) != nil else {
             return end("ERR", "no such index: it was dropped during the query")
         }
-        let cover = map.cover(index.schema.prefixes, host.rules, wanted, from: host.number) {
+        let cover = map.cover(query.index.schema.prefixes, host.rules, wanted, from: host.number) {
             avoided.contains($0) ? nil : service.penalty(of: $0)
         }
         if let cover { return start(cover, map) }
@@ -90,7 +88,7 @@ final class QueryRun {
                 }
             }
             guard lead != host.number else {
-                LeadRun(assignment, of: task, request, index, service.replica).begin(done: note)
+                LeadRun(assignment, of: task, query, service.replica).begin(done: note)
                 continue
             }
             let words = task.words(kind: Assignment.kind, assignment.encode(into:))

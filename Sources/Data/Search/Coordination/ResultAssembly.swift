@@ -37,7 +37,7 @@ final class ResultAssembly {
 
     private let host: any QueryHost
     private let call: QueryCall
-    private let request: SearchRequest
+    private let query: IndexQuery
     private let nowMs: UInt64
     private var summary: Summary
     private var batchCount = ResultAssembly.batchCounts.lowerBound
@@ -46,11 +46,11 @@ final class ResultAssembly {
     private let done: (Result<Summary, CommandFailure>) -> Void
 
     init(
-        _ call: QueryCall, _ request: SearchRequest, nowMs: UInt64, _ host: any QueryHost,
+        _ call: QueryCall, _ query: IndexQuery, nowMs: UInt64, _ host: any QueryHost,
         done: @escaping (Result<Summary, CommandFailure>) -> Void
     ) {
-        (self.call, self.request, self.nowMs, self.host) = (call, request, nowMs, host)
-        (summary, self.done) = (Summary(ranking: Ranking(selecting: request)), done)
+        (self.call, self.query, self.nowMs, self.host) = (call, query, nowMs, host)
+        (summary, self.done) = (Summary(ranking: Ranking(selecting: query.request)), done)
     }
 
     func begin(with leads: [LeadResult]) {
@@ -62,12 +62,12 @@ final class ResultAssembly {
             for hit in lead.hits { summary.ranking.add(hit) }
             disputed += lead.disputed.map { Item(key: $0, statistics: lead.statistics) }
         }
-        read(disputed[...], request.schema.sources) { [self] in
-            summary.total = min(summary.total, request.vector?.count ?? .max)
-            let page = summary.ranking.page(of: request).map {
+        read(disputed[...], query.request.schema.sources) { [self] in
+            summary.total = min(summary.total, query.request.vector?.count ?? .max)
+            let page = summary.ranking.page(of: query.request).map {
                 Item(key: ObjectKey(owner: $0.owner), statistics: leads[0].statistics, hit: $0)
             }
-            read(page[...], request.sources) { [self] in finish(.success(summary)) }
+            read(page[...], query.request.sources) { [self] in finish(.success(summary)) }
         }
     }
 
@@ -83,20 +83,22 @@ final class ResultAssembly {
     ) {
         guard !items.isEmpty else { return next() }
         let (batch, rules) = (Array(items.prefix(batchCount)), host.rules)
-        let operation = Operation.fields(sources, ofDocument: request.schema.isJSON)
+        let operation = Operation.fields(sources, ofDocument: query.request.schema.isJSON)
         var (replies, leftCount) = (batch.map { _ in Reply.null }, batch.count)
-        for (place, item) in batch.enumerated() {
-            host.run(operation, on: item.key, rules.resolve(call.consistency, for: item.key.bytes))
-            {
-                [self] reply in
-                (replies[place], leftCount) = (reply, leftCount - 1)
-                guard leftCount == 0 else { return }
-                take(replies, to: batch) { [self] in
-                    let rest = items.dropFirst(batch.count)
-                    guard !rest.isEmpty || batch[0].hit == nil else { return next() }
-                    // The shard is in the middle of delivering replies.
-                    host.after(ms: 0) { [self] in read(rest, sources, then: next) }
-                }
+        let note = { [self] (place: Int, reply: Reply) in
+            (replies[place], leftCount) = (reply, leftCount - 1)
+            guard leftCount == 0 else { return }
+            take(replies, to: batch) { [self] in
+                let rest = items.dropFirst(batch.count)
+                guard !rest.isEmpty || batch[0].hit == nil else { return next() }
+                // The shard is in the middle of delivering replies.
+                host.after(ms: 0) { [self] in read(rest, sources, then: next) }
+            }
+        }
+        for place in batch.indices {
+            let key = batch[place].key
+            host.run(operation, on: key, rules.resolve(call.consistency, for: key.bytes)) {
+                note(place, $0)
             }
         }
     }
@@ -109,12 +111,12 @@ final class ResultAssembly {
         let fitting = batch.count * Self.batchSize / max(size, 1)
         batchCount = max(1, min(fitting, 4 * batchCount, Self.batchCounts.upperBound))
         let sizeMax = call.replySizeMax
-        host.compute(isHeavy: size > Self.loopSizeMax) { [summary, request, nowMs] in
+        host.compute(isHeavy: size > Self.loopSizeMax) { [summary, query, nowMs] in
             var summary = summary
-            let matcher = Matcher(request, nowMs: nowMs)
+            let matcher = Matcher(query.request, nowMs: nowMs)
             for (item, reply) in zip(batch, replies) {
                 summary.add(
-                    item, KeyContents(reply, isJSON: request.schema.isJSON), matcher,
+                    item, KeyContents(reply, isJSON: query.request.schema.isJSON), matcher,
                     sizeMax: sizeMax)
             }
             summary.isExhausted = matcher.isExhausted

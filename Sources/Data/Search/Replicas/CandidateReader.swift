@@ -7,8 +7,7 @@ internal import MartletRecords
 
 /// What a worker is to read of a query.
 struct PageOrder: Sendable {
-    let index: LocalIndex
-    let request: SearchRequest
+    let query: IndexQuery
     let task: QueryTask
     /// This replica and its slots.
     let own: Check
@@ -20,6 +19,7 @@ struct PageOrder: Sendable {
     var driver: [Int]?
     var statistics = TextStatistics()
     var flushStamp: UInt64 = 0
+    var spansRegions = false
 
     var isFirst: Bool { isLead && positions == Position.ring }
 }
@@ -45,16 +45,15 @@ struct CandidateReader {
     private var (work, scannedCount) = (0, 0)
     private var last: Position?
 
-    private var request: SearchRequest { order.request }
+    private var query: IndexQuery { order.query }
     private var postings: PostingReader {
-        PostingReader(keys: order.index.keys, matcher: matcher, snapshot: view.snapshot)
+        PostingReader(keys: query.index.keys, matcher: matcher, snapshot: view.snapshot)
     }
 
     init(_ order: PageOrder, _ view: NodeIndexes.View, _ limits: QueryLimits) {
         (self.order, self.view, self.limits) = (order, view, limits)
-        (matcher, row) = (
-            Matcher(order.request, nowMs: order.task.nowMs), Row(of: order.request.schema)
-        )
+        matcher = Matcher(order.query.request, nowMs: order.task.nowMs)
+        row = Row(of: order.query.index.schema)
         page.unindexed = order.own.slots.subtracting(view.complete)
     }
 
@@ -70,14 +69,14 @@ struct CandidateReader {
             return .failure(QueryFailure(node: order.own.node, cause: .tooExpensive))
         }
         page.disputed += logged.filter { [order] key in
-            order.own.slots.contains(key.position) && order.index.covers(key)
+            order.own.slots.contains(key.position) && order.query.index.covers(key)
         }
         return .success(page)
     }
 
     /// Returns false if it would have to scan more objects than the task allows.
     private mutating func read() throws(ReadFailure) -> Bool {
-        if order.isFirst, request.isScored {
+        if order.isFirst, query.request.isScored {
             order.statistics = try TextStatistics(sampling: runs, order, postings)
         }
         let owners = try proposedOwners()
@@ -90,13 +89,13 @@ struct CandidateReader {
                 let own = start.prefix { owners[$0].position <= positions.upperBound }
                 unread = own.upperBound..<unread.upperBound
                 try view.snapshot.lookUp(
-                    under: order.index.keys.rows, own, owner: { owners[$0][...] }
+                    under: query.index.keys.rows, own, owner: { owners[$0][...] }
                 ) { index, row in
                     let owner = owners[index]
                     return add(owner.span, row)
                 }
             } else {
-                try view.snapshot.scanRows(order.index.keys, positions) { add($0, $1) }
+                try view.snapshot.scanRows(query.index.keys, positions) { add($0, $1) }
             }
             if isOverScanLimit { return false }
         }
@@ -139,7 +138,7 @@ struct CandidateReader {
 
     private mutating func scanObjects(_ positions: ClosedRange<Position>) throws(ReadFailure) {
         let (reader, index) = (
-            ObjectReader(view.snapshot, flushStamp: order.flushStamp), order.index
+            ObjectReader(view.snapshot, flushStamp: order.flushStamp), query.index
         )
         try reader.scan(positions) { key, record in
             scannedCount += 1
@@ -157,8 +156,11 @@ struct CandidateReader {
 
     /// Counts work of about a nanosecond each. Returns false if the page ends before the position.
     private mutating func spend(_ amount: Int, at position: Position) -> Bool {
+        // Pages are small unless each reads the postings again, or may wait for another region.
+        let isSmall = order.isLead && order.driver == nil && !order.spansRegions
         let isFull =
-            work + matcher.work > Self.workMax || page.candidates.count >= limits.pageCountMax
+            work + matcher.work > Self.workMax
+            || page.candidates.count >= limits.pageCountMax / (isSmall ? 4 : 1)
             || page.bytes.count > Self.sizeMax
         guard !isFull || position == last ?? position else {
             page.next = position
@@ -177,7 +179,7 @@ struct CandidateReader {
         -> Bool
     {
         let position = Position(ownerAt: 0, in: owner)
-        guard spend(256 + record.count + 16 * request.leaves.count, at: position) else {
+        guard spend(256 + record.count + 16 * query.request.leaves.count, at: position) else {
             return false
         }
         var isRead = order.isLead || order.driver != nil
@@ -194,7 +196,7 @@ struct CandidateReader {
             position: position, fingerprint: fingerprint,
             owner: page.bytes.count..<page.bytes.count + owner.count)
         page.bytes.append(copying: owner)
-        if order.isLead, request.keys?.contains(page.key(of: candidate).bytes) ?? true {
+        if order.isLead, query.request.keys?.contains(page.key(of: candidate).bytes) ?? true {
             evaluate(&candidate, contents)
         }
         page.candidates.append(candidate)
@@ -211,18 +213,18 @@ struct CandidateReader {
             candidate.sortKey = page.bytes.count..<page.bytes.count + range.count
             page.bytes += row.bytes[range]
         }
-        if candidate.verdict.needsDistance, let clause = request.vector {
+        if candidate.verdict.needsDistance, let clause = query.request.vector {
             work += clause.size
             guard let contents else { return unmeasured.append(page.candidates.count) }
-            candidate.distance = clause.distance(to: contents, request.schema)
+            candidate.distance = clause.distance(to: contents, query.request.schema)
         }
         candidate.isMatch = matcher.matches(candidate.verdict, distance: candidate.distance)
     }
 
     private mutating func measureDistances() throws(ReadFailure) {
-        guard let clause = request.vector, !unmeasured.isEmpty else { return }
+        guard let clause = query.request.vector, !unmeasured.isEmpty else { return }
         let (bytes, owners) = (page.bytes, unmeasured.map { page.candidates[$0].owner })
-        let prefix = order.index.keys.vectors(of: clause.field)
+        let prefix = query.index.keys.vectors(of: clause.field)
         let end = page.next ?? order.positions.upperBound
         let share = Double(end.rawValue - order.positions.lowerBound.rawValue) / Double(UInt64.max)
         let fitsCache = Double(owners.count * clause.size) <= share * Double(limits.cachedSizeMax)

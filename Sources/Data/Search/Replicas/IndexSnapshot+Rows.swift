@@ -4,9 +4,12 @@ internal import MartletRecords
 
 extension Span<UInt8> {
     /// Negative if these bytes sort first, and 0 if they are the same.
-    func compare(_ other: ArraySlice<UInt8>) -> Int {
+    ///
+    /// - Parameter start: the bytes before it are ignored.
+    func compare(_ other: ArraySlice<UInt8>, from start: Int = 0) -> Int {
         let other = other.span
-        for index in 0..<Swift.min(count, other.count) where self[index] != other[index] {
+        for index in stride(from: start, to: Swift.min(count, other.count), by: 1)
+        where self[index] != other[index] {
             return Int(self[index]) - Int(other[index])
         }
         return count - other.count

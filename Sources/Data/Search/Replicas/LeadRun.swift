@@ -31,6 +31,8 @@ final class LeadRun {
     private static let checkMs: UInt64 = 250
     /// A smaller page is counted on the loop.
     private static let loopCountMax = 512
+    /// Hits may keep the bytes of so small a page alive.
+    private static let keptSizeMax = 4096
 
     private let replica: QueryReplica
     private var host: any QueryHost { replica.host }
@@ -40,14 +42,11 @@ final class LeadRun {
     private let startNs: UInt64
     private var done: ((Result<LeadResult, QueryFailure>) -> Void)?
 
-    init(
-        _ assignment: Assignment, of task: QueryTask, _ request: SearchRequest, _ index: LocalIndex,
-        _ replica: QueryReplica
-    ) {
-        order = PageOrder(
-            index: index, request: request, task: task, own: assignment.own, isLead: true)
+    init(_ assignment: Assignment, of task: QueryTask, _ query: IndexQuery, _ replica: QueryReplica)
+    {
+        order = PageOrder(query: query, task: task, own: assignment.own, isLead: true)
         checks = assignment.checks.map { ($0, replica.map.share(of: $0)) }
-        tally = Tally(ranking: Ranking(selecting: request))
+        tally = Tally(ranking: Ranking(selecting: query.request))
         (self.replica, startNs) = (replica, replica.host.now.monotonicNs)
     }
 
@@ -168,7 +167,8 @@ final class LeadRun {
                 tally.result.invalidCount += 1
             }
         }
-        tally.ranking.detach()
+        tally.ranking.trim()
+        if page.bytes.count > keptSizeMax { tally.ranking.detach() }
         return tally
     }
 
@@ -184,7 +184,7 @@ final class LeadRun {
             let scale = 1 / order.own.slots.share(before: next)
             tally.result.total = Int(min(Double(tally.result.total) * scale, 1e14))
         }
-        (tally.result.hits, tally.result.statistics) = (tally.ranking.first, order.statistics)
+        (tally.result.hits, tally.result.statistics) = (tally.ranking.hits, order.statistics)
         done.take()?(.success(tally.result))
     }
 }

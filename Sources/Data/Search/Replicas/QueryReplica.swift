@@ -47,15 +47,14 @@ final class QueryReplica {
             guard let index = indexes.index(task.indexID) else {
                 return done(Result<Difference, _>.failure(failure(.moved)).reply)
             }
-            let request = try SearchRequest(task.arguments, index.schema)
+            let query = try IndexQuery(task.arguments, on: index)
             if kind == Assignment.kind {
-                let run = LeadRun(try Assignment(from: &reader), of: task, request, index, self)
+                let run = LeadRun(try Assignment(from: &reader), of: task, query, self)
                 return run.begin { done($0.reply) }
             }
-            let asked = try CheckRequest(from: &reader, leafCount: request.leaves.count)
+            let asked = try CheckRequest(from: &reader, leafCount: query.request.leaves.count)
             let order = PageOrder(
-                index: index, request: request, task: task, own: asked.check,
-                positions: asked.positions,
+                query: query, task: task, own: asked.check, positions: asked.positions,
                 isLead: false, driver: asked.driver)
             check(order, against: asked.digests) { done($0.reply) }
         } catch {
@@ -101,6 +100,7 @@ final class QueryReplica {
         guard host.isVerified else { return done(.failure(failure(.unreadable))) }
         var order = given
         order.flushStamp = map.topology.flushStamp
+        order.spansRegions = map.topology.regions.areSeveral
         host.gatherLoggedKeys(in: order.positions) { [self, order, indexes] logged in
             host.compute {
                 let view = indexes.view(of: task.indexID)

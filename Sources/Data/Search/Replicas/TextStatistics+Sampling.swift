@@ -12,7 +12,7 @@ extension TextStatistics {
     init(sampling runs: [CandidateReader.Run], _ order: PageOrder, _ postings: PostingReader)
         throws(ReadFailure)
     {
-        let (index, leaves) = (order.index, order.request.leaves)
+        let (index, leaves) = (order.query.index, order.query.request.leaves)
         var (count, length, scannedCount, end) = (0, 0, 0, Position?.none)
         var (counts, row) = (leaves.map { _ in 0 }, Row(of: index.schema))
         func goesOn(at position: Position) -> Bool {

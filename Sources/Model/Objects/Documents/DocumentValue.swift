@@ -60,14 +60,27 @@ public struct DocumentView: Sendable {
     ///
     /// - Parameter names: distinct; if the document is an object, it has only these members.
     public func text(of names: [[UInt8]]? = nil) -> [UInt8] {
-        if let root, root != DocumentValue.emptyObject { return root }
-        var text: [UInt8] = []
-        if names == nil { text.reserveCapacity(table.totals.encodedSize) }
-        for item in names?.compactMap(table.item(named:)) ?? table.inInsertionOrder(\.self)
-        where item.name.first != DocumentValue.rootName[0] {
-            let value = PlainCell(item, type: .document).map { item.bytes[$0.value] }
-            text.appendMember(item.name, value ?? table.value(of: item)[...])
+        var members: [(order: UInt64, name: ArraySlice<UInt8>, value: ArraySlice<UInt8>)] = []
+        members.reserveCapacity(names?.count ?? cellCount)
+        var (root, size) = (DocumentValue.emptyObject[...], 1)
+        func add(_ item: PackedItem) {
+            let plain = PlainCell(item, type: .document)
+            let value = plain.map { item.bytes[$0.value] } ?? table.value(of: item)[...]
+            guard item.name.first != DocumentValue.rootName[0] else { return root = value }
+            members.append((plain?.order ?? Cell(item, type: .document).order, item.name, value))
+            size += item.nameRange.count + value.count + 4
         }
+        if let names {
+            table.item(named: DocumentValue.rootName).map(add)
+            for name in names { table.item(named: name).map(add) }
+        } else {
+            table.cells.forEach(in: table.cells.indices, add)
+            members.sort { $0.order < $1.order }
+        }
+        guard root.elementsEqual(DocumentValue.emptyObject) else { return Array(root) }
+        var text: [UInt8] = []
+        text.reserveCapacity(size)
+        for member in members { text.appendMember(member.name, member.value) }
         guard !text.isEmpty else { return DocumentValue.emptyObject }
         text.append(UInt8(ascii: "}"))
         return text

@@ -60,7 +60,7 @@ class ShardTasks: QueryHost {
     func gatherLoggedKeys(
         in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]) -> Void
     ) {
-        guard topology.linearizable.isUsed else { return done([]) }
+        guard shard.topology.linearizable.isUsed else { return done([]) }
         let confined = Confined(done, to: shard.loop)
         shard.services.gather(origin: shard.index, { $0.dataPlane.loggedKeys(in: positions) }) {
             _, parts in confined.value(Array(parts.joined()))

@@ -15,8 +15,6 @@ extension Shard {
     private static let overloaded = ScanAnswer.failed(
         .error("OVERLOADED", .notDone, "too much work waits for the disk"))
 
-    var isEpochConfirmed: Bool { dataPlane.isEpochConfirmed(now: loop.now) }
-
     var shardCount: Int { services.shardCount }
 
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) {

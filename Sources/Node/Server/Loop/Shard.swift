@@ -258,6 +258,8 @@ final class Shard {
             number, .error("OVERLOADED", .notDone, "too many requests wait for the shard's loop"))
     }
 
+    var isEpochConfirmed: Bool { dataPlane.readIsEpochConfirmed(now: loop.now) }
+
     func noteGaps() { verification.note(gaps: dataPlane.readUnverifiedCount()) }
 
     var loopStatistics: LoopStatistics {

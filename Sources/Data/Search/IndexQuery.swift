@@ -1,0 +1,12 @@
+internal import MartletQuery
+
+/// A parsed query and its index. It is a class because copying a request takes many retains.
+final class IndexQuery: Sendable {
+    let index: LocalIndex
+    let request: SearchRequest
+
+    /// - Parameter arguments: the query and its options.
+    init(_ arguments: ArraySlice<[UInt8]>, on index: LocalIndex) throws(QueryError) {
+        (self.index, request) = (index, try SearchRequest(arguments, index.schema))
+    }
+}
