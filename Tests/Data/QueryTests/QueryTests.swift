@@ -76,6 +76,12 @@ import Testing
         #expect(throws: QueryError.self) {
             try SearchRequest((words + [blob(.nan, 1)])[...], schema)
         }
+        let matcher = Matcher(try SearchRequest([Array("*".utf8)], schema), nowMs: 0)
+        for (stored, isInvalid) in [(blob(1, 1), false), (blob(.nan, 1), true)] {
+            let reply = Reply.array([.integer(0), .bulk("v"), .bulk(stored)])
+            let row = schema.row(of: try #require(KeyContents(reply, isJSON: false)))
+            #expect(matcher.verdict(on: row).isInvalid == isInvalid)
+        }
     }
 
     @Test func `patterns stop on values that would take minutes`() throws {

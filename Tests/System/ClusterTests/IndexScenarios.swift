@@ -1,10 +1,11 @@
+import Foundation
 import MartletRESP
 import MartletTestSupport
 import Testing
 
 extension ClusterScenarios {
     /// Documents and their indexes on real nodes.
-    @Suite struct IndexScenarios {}
+    @Suite struct IndexScenarios: CorruptsFiles {}
 }
 
 extension ClusterScenarios.IndexScenarios {
@@ -14,7 +15,7 @@ extension ClusterScenarios.IndexScenarios {
         try node.call(line.split(separator: " ").map { Array($0.utf8) })
     }
 
-    private func fill(_ node: Server) throws {
+    private func addBooks(_ node: Server) throws {
         let writes = (0..<Self.count).map {
             ["JSON.SET", "book:\($0)", "$", #"{"shelf":"s\#($0 % 10)","year":\#($0)}"#]
         }
@@ -46,7 +47,7 @@ extension ClusterScenarios.IndexScenarios {
     @Test func `queries are exact during a backfill, with a stale replica, and after moves`() throws
     {
         let cluster = try Cluster(nodes: 3, ["shards": "2"])
-        try fill(cluster[0])
+        try addBooks(cluster[0])
         try createIndex(cluster[0])
         #expect(try search(cluster[0]) == result(100, 993, 983))
         try waitUntilBuilt(cluster.nodes)
@@ -76,7 +77,7 @@ extension ClusterScenarios.IndexScenarios {
     @Test func `documents come back from a backup and from a dump`() throws {
         let (source, folder) = (try Server.alone(), try TemporaryFolder())
         try createIndex(source)
-        try fill(source)
+        try addBooks(source)
         try source.order("backup", folder.path("backup"))
         let restored = try Cluster(nodes: 1, ["restore": folder.path("backup")])
         #expect(try search(restored[0]) == result(100, 993, 983))
@@ -96,10 +97,56 @@ extension ClusterScenarios.IndexScenarios {
         #expect(try run(target, "FT._LIST") == .array([]))
     }
 
+    @Test func `documents and indexes wait for the upgrade to be finalized`() throws {
+        let node = try Server.alone(["feature-level": "4"])
+        for line in ["JSON.SET book:0 $ {}", "FT.CREATE books SCHEMA year NUMERIC"] {
+            #expect(try run(node, line).text?.contains("level 5") == true)
+        }
+        #expect(try run(node, "EXISTS book:0") == .integer(0))
+        #expect(try node.martletctl("upgrade", "finalize").isSuccess)
+        try wait(for: "level 5") { try run(node, "JSON.SET book:0 $ {}") == .ok }
+        try createIndex(node)
+        try addBooks(node)
+        #expect(try search(node) == result(100, 993, 983))
+    }
+
+    @Test func `an evicted key leaves the index`() throws {
+        let node = try Server.alone()
+        try createIndex(node)
+        try addBooks(node)
+        #expect(
+            try node.martletctl("keyspace", "set", "book:", "size-max=20k", "evict=lru").isSuccess)
+        try wait(for: "the index to have only the keys that are left") {
+            let left = try node.scan().count
+            return try left < Self.count / 2
+                && search(node, "*").items?.first?.integer == Int64(left)
+        }
+    }
+
+    @Test func `an index with a corrupt block is built again`() throws {
+        let node = try Server.alone()
+        try createIndex(node)
+        try addBooks(node)
+        try node.restart()
+        try node.stop()
+        let table = try #require(try tables(of: node, family: "trees").last)
+        try change(table) { $0[$0.count / 2] ^= 0x10 }
+        try node.start()
+        let queries = ["*", "@year:[0 +inf]", "@shelf:{s0|s1|s2|s3|s4|s5|s6|s7|s8|s9}"]
+        try wait(for: "every query to succeed") {
+            let replies = try queries.map { try search(node, $0) }
+            #expect(replies.allSatisfy { $0.isError || $0 == result(1000, 999, 998) })
+            return !replies.contains(where: \.isError)
+        }
+        try waitUntilGone(table)
+        try waitUntilBuilt([node])
+        #expect(try search(node) == result(100, 993, 983))
+    }
+
     @Test func `transactions and scripts update an index, and ACLs guard it`() throws {
         let node = try Server.alone()
         try createIndex(node)
-        try fill(node)
+        try addBooks(node)
         let (listener, client) = (try node.connect(), try node.connect())
         #expect(try node.call("CONFIG", "SET", "notify-keyspace-events", "Kd") == .ok)
         _ = try listener.call("SUBSCRIBE", "__keyspace@0__:book:3")
