@@ -29,6 +29,10 @@ struct QueryTask: Sendable {
     var isPatient = false
     /// Whether only the total is wanted, and may be extrapolated.
     var isEstimate = false
+    /// Whether only the lead's statistics are wanted.
+    var isSampling = false
+    /// What all leads score by. Nil for a lead that takes its own sample.
+    var statistics: TextStatistics?
     let arguments: ArraySlice<[UInt8]>
 
     func words(kind: UInt8, _ body: (inout [UInt8]) -> Void) -> [[UInt8]] {
@@ -36,7 +40,8 @@ struct QueryTask: Sendable {
         for number in [UInt64(indexID), epoch, fence, nowMs, timeoutMs] {
             header.appendVarint(number)
         }
-        header.append((isPatient ? 1 : 0) | (isEstimate ? 2 : 0))
+        header.append((isPatient ? 1 : 0) | (isEstimate ? 2 : 0) | (isSampling ? 4 : 0))
+        header.append(optional: statistics) { $1.encode(into: &$0) }
         body(&header)
         return [Self.command, header] + arguments
     }
@@ -49,6 +54,22 @@ extension QueryTask {
         timeoutMs = UInt64(try reader.readInteger(max: Int(UInt32.max)))
         let flags = try reader.readByte()
         (isPatient, isEstimate, self.arguments) = (flags & 1 != 0, flags & 2 != 0, arguments)
+        isSampling = flags & 4 != 0
+        statistics = try reader.readOptional(TextStatistics.init(from:))
+    }
+}
+
+extension TextStatistics {
+    fileprivate func encode(into bytes: inout [UInt8]) {
+        for number in [keyCount, meanLength] { bytes.appendLittleEndian(number.bitPattern) }
+        bytes.append(list: frequencies) { $0.appendLittleEndian($1.bitPattern) }
+    }
+
+    fileprivate init(from reader: inout ByteReader) throws(DecodingError) {
+        self.init()
+        (keyCount, meanLength) = try (reader.readDouble(), reader.readDouble())
+        frequencies = try reader.readList { reader throws(DecodingError) in try reader.readDouble()
+        }
     }
 }
 
@@ -239,10 +260,7 @@ struct LeadResult: QueryResponse {
             bytes.append(optional: hit.sortKey) { $0.appendSized(Array($1)) }
         }
         bytes.append(list: disputed) { $0.appendSized($1.owner) }
-        for number in [statistics.keyCount, statistics.meanLength] {
-            bytes.appendLittleEndian(number.bitPattern)
-        }
-        bytes.append(list: statistics.frequencies) { $0.appendLittleEndian($1.bitPattern) }
+        statistics.encode(into: &bytes)
         unindexed.encode(into: &bytes)
     }
 
@@ -260,12 +278,7 @@ struct LeadResult: QueryResponse {
                 })
         }
         disputed = try reader.readList { reader throws(DecodingError) in try reader.readKey() }
-        (statistics.keyCount, statistics.meanLength) = try (
-            reader.readDouble(), reader.readDouble()
-        )
-        statistics.frequencies = try reader.readList { reader throws(DecodingError) in
-            try reader.readDouble()
-        }
+        statistics = try TextStatistics(from: &reader)
         unindexed = try SlotSet(from: &reader)
     }
 }

@@ -74,6 +74,20 @@ extension ClusterScenarios.IndexScenarios {
         #expect(refusal.isError("NOQUORUM") || refusal.isError("TRYAGAIN"))
     }
 
+    @Test func `every node gives the same scores when each has a part of the keys`() throws {
+        let cluster = try Cluster(nodes: 2, ["n": "1"])
+        try wait(for: "the index") { try run(cluster[0], "FT.CREATE notes SCHEMA s TEXT") == .ok }
+        let writes = (0..<400).map { ["HSET", "note:\($0)", "s", $0 % 2 == 0 ? "apple" : "fig"] }
+        #expect(try cluster[0].connect().pipeline(writes).allSatisfy { $0 == .integer(1) })
+        try waitUntilBuilt(cluster.nodes)
+        let replies = try cluster.nodes.map {
+            try run($0, "FT.SEARCH notes apple NOCONTENT WITHSCORES LIMIT 0 400 TIMEOUT 20000")
+        }
+        let items = try #require(replies[0].items)
+        #expect(items.count == 401 && replies[1] == replies[0])
+        #expect(stride(from: 2, to: items.count, by: 2).allSatisfy { items[$0] == items[2] })
+    }
+
     @Test func `documents come back from a backup and from a dump`() throws {
         let (source, folder) = (try Server.alone(), try TemporaryFolder())
         try createIndex(source)

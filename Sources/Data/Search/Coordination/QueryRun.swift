@@ -10,6 +10,9 @@ internal import MartletRESP
 /// An *attempt* asks one set of replicas, and counts only if all of them answer. After a failure
 /// the next one does without that node. Once no set is left, attempts are *patient*: they use all
 /// nodes again, and wait for those that are slow or have to scan.
+///
+/// Scores must not depend on who leads or coordinates, or pages would overlap. So a scored query
+/// first gets its statistics from a node that all coordinators agree on.
 final class QueryRun {
     private static let retryMs: UInt64 = 20
 
@@ -50,10 +53,11 @@ final class QueryRun {
         guard service.replica.indexes.index(task.indexID) != nil else {
             return end("ERR", "no such index: it was dropped during the query")
         }
-        let cover = map.cover(query.index.schema.prefixes, host.rules, wanted, from: host.number) {
-            avoided.contains($0) ? nil : service.penalty(of: $0)
+        if let cover = cover(map, from: host.number) {
+            let sampler = sampler(for: cover, map)
+            task.isSampling = sampler != nil
+            return start(sampler.map { [$0] } ?? cover, map)
         }
-        if let cover { return start(cover, map) }
         guard openCount == 0 else { return }
         guard !avoided.isEmpty else {
             return end("NOQUORUM", "too few replicas of some partition can be reached")
@@ -64,6 +68,21 @@ final class QueryRun {
         }
     }
 
+    private func cover(_ map: ReplicaMap, from origin: NodeNumber) -> [Assignment]? {
+        map.cover(query.index.schema.prefixes, host.rules, wanted, from: origin) {
+            avoided.contains($0) ? nil : service.penalty(of: $0)
+        }
+    }
+
+    /// Nil if no statistics are needed, or the only lead would take the same sample.
+    private func sampler(for leads: [Assignment], _ map: ReplicaMap) -> Assignment? {
+        guard query.request.isScored, task.statistics == nil,
+            let common = cover(map, from: NodeNumber(rawValue: 0)),
+            common.count > 1 || leads.count > 1
+        else { return nil }
+        return Assignment(own: common[0].own)
+    }
+
     private func start(_ cover: [Assignment], _ map: ReplicaMap) {
         (task.epoch, task.fence) = (map.topology.epoch, map.fence)
         task.timeoutMs = (deadlineNs - host.now.monotonicNs) / 1_000_000 + 1
@@ -72,10 +91,15 @@ final class QueryRun {
         )
         var (results, hasFailed) = ([LeadResult](), false)
         for assignment in cover where !hasFailed {
-            let (lead, serial) = (assignment.own.node, attemptCount)
+            let (lead, serial, isSampling) = (assignment.own.node, attemptCount, task.isSampling)
             let note = { [self] (result: Result<LeadResult, QueryFailure>) in
                 guard !hasFailed, !isOver else { return }
                 switch result {
+                case .success(let found) where isSampling:
+                    openCount -= 1
+                    guard task.statistics == nil || openCount == 0 else { return }
+                    (task.statistics, pending) = (task.statistics ?? found.statistics, [])
+                    host.after(ms: 0) { [self] in attempt() }
                 case .success(let found):
                     results.append(found)
                     if serial == attemptCount, let place = pending.firstIndex(of: lead) {

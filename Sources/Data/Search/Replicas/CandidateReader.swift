@@ -77,7 +77,11 @@ struct CandidateReader {
     /// Returns false if it would have to scan more objects than the task allows.
     private mutating func read() throws(ReadFailure) -> Bool {
         if order.isFirst, query.request.isScored {
-            order.statistics = try TextStatistics(sampling: runs, order, postings)
+            order.statistics =
+                if let given = order.task.statistics { given } else {
+                    try TextStatistics(sampling: runs, order, postings)
+                }
+            if order.task.isSampling { return true }
         }
         let owners = try proposedOwners()
         var unread = owners?.indices ?? 0..<0
