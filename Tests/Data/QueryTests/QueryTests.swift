@@ -12,7 +12,7 @@ import Testing
         #"{"title":"Running dogs","body":"a quick fox","tags":["pets","a-b"],"year":1999,"v":[0,1]}"#,
         #"{"title":"The dog runs","body":"quick brown foxes","tags":["Pets"],"year":2005,"sold":true}"#,
         #"{"title":"memories\\.bob","body":"Ärger ΟΔΟΣ","tags":["carpets"],"year":-3.5,"v":[3,4]}"#,
-        #"{"title":"dogs","year":"soon"}"#,
+        #"{"title":"dogs","year":"soon"}"#, #"{"title":"dogs","v":[1e39,0]}"#,
     ]
 
     private static func words(_ text: String) -> [[UInt8]] {
@@ -39,7 +39,7 @@ import Testing
     }
 
     private static let cases: [(String, [Int])] = [
-        // The last document has a text where a number belongs.
+        // The last two have a text where a number belongs, and a number too large for a vector.
         ("*", [0, 1, 2]), ("dog", [0, 1]), ("@title:run", [0, 1]), ("@body:fox", [0]),
         ("@body:fox*", [0, 1]), ("@body:*xes", [1]), ("the dog", [0, 1]), ("the", []),
         (#"@body:("quick fox")"#, [0]), (#"@title:memories\.bob"#, [2]), ("@title:memories", []),

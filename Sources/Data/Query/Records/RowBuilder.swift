@@ -164,7 +164,7 @@ extension JSONText {
             for vector in isNested ? children(of: match).map(\.value) : [match] {
                 var count = 0
                 for element in children(of: vector) {
-                    guard kind(of: element.value) == .number else { return nil }
+                    guard isFloat(element.value) else { return nil }
                     body(element.value)
                     count += 1
                 }
@@ -173,6 +173,13 @@ extension JSONText {
             }
         }
         return vectorCount
+    }
+
+    /// Whether it is a number that fits 32 bits. In compact text, a larger one has an exponent.
+    private func isFloat(_ value: Range<Int>) -> Bool {
+        guard kind(of: value) == .number else { return false }
+        let hasExponent = value.suffix(4).contains { bytes[$0] == UInt8(ascii: "e") }
+        return !hasExponent || float(value)?.isFinite == true
     }
 }
 

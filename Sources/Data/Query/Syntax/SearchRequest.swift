@@ -99,7 +99,11 @@ public struct SearchRequest: Sendable {
             isDescending = !reader.skip("asc") && reader.skip("desc")
         case "limit":
             let offset = try reader.integer(in: 0...Self.resultsMax)
-            page = offset..<offset + (try reader.integer(in: 0...Self.resultsMax - offset))
+            page = offset..<offset + (try reader.integer(in: 0...Self.resultsMax))
+            guard page.upperBound <= Self.resultsMax else {
+                throw QueryError(
+                    "LIMIT's offset and count must not exceed \(Self.resultsMax) together")
+            }
         case "params":
             var rest = try reader.list()
             while let name = rest.popFirst() {
