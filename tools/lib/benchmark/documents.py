@@ -113,6 +113,8 @@ def compare(programs: Untyped, settings: Untyped, report: Untyped, count: int) -
 
     def query_rates(size: int) -> list[float]:
         backup.await_compactions(ours)
+        # The caches take a few seconds to fill, and new memory costs page faults.
+        rate(ours, by_range, size, 5 * settings.seconds)
         return [
             statistics.median(
                 rate(ours, draw, size, settings.seconds) for _ in range(settings.rounds))
@@ -120,10 +122,14 @@ def compare(programs: Untyped, settings: Untyped, report: Untyped, count: int) -
 
     before = query_rates(count)
     run_all(ours, map(document, range(count, 10 * count)))
-    for name, few, many in zip(QUERIES, before, query_rates(10 * count), strict=True):
+    spread = query_rates(10 * count)
+    run_all(ours, (["JSON.TYPE", f"doc:{number}"] for number in range(count)))
+    for name, few, many, cached in zip(QUERIES, before, spread, query_rates(count), strict=True):
         verdict = report.goal(
             f"{name}: CPU at ten times the size", f"{few / many:.2f} ×", "≤ 2 ×", few <= 2 * many)
-        report.paragraph(f"A {name} on {10 * count:,} documents: {verdict}.")
+        report.paragraph(
+            f"A {name} on {10 * count:,} documents: {verdict}. If its results are among the same"
+            f" {count:,} as before, which the object cache holds: {few / cached:.2f} ×.")
     programs.stop_all()
 
 
