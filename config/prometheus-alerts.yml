@@ -86,8 +86,8 @@ groups:
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "Keys of {{ $labels.job }} have been changing their scope for an hour"
-          description: Their writes need every region meanwhile. Bring the missing nodes back.
+          summary: "A scope change in {{ $labels.job }} has been in progress for an hour"
+          description: Writes to its keys need every region meanwhile. Bring the missing nodes back.
 
   - name: martlet-requests
     rules:

@@ -115,7 +115,7 @@ extension Configuration {
                 name: needed,
                 reason:
                     "'\(name)' is \(address), which other machines can reach, but '\(needed)' is "
-                    + "not set: set it, listen on 127.0.0.1, or say 'protected-mode no'")
+                    + "not set: set it, listen on 127.0.0.1, or use 'protected-mode no'")
         }
     }
 }

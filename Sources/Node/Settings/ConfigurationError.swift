@@ -48,7 +48,7 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
             "'\(name)' is a Redis setting that Martlet does not have: \(advice)"
         case .needsRestart(let name): "'\(name)' cannot be changed while the server runs"
         case .readOnly(let name):
-            "'\(name)' is there for tools made for Redis and cannot be changed"
+            "'\(name)' exists only for Redis compatibility and cannot be changed"
         case .repeated(let name): "'\(name)' is given more than once"
         case .conflict(_, let reason): reason
         case .malformed(let reason), .file(let reason): reason

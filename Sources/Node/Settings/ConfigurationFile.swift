@@ -25,7 +25,7 @@ struct ConfigurationFile {
     init(path: String, contents: [UInt8]) throws(ConfigurationError) {
         self.path = path
         guard let texts = TextFile.lines(of: contents) else {
-            throw .file("\(path): not a text in UTF-8")
+            throw .file("\(path): not valid UTF-8 text")
         }
         for (index, text) in texts.enumerated() {
             do throws(ConfigurationError) {

@@ -41,7 +41,7 @@ struct ConfigurationLine {
             let start = index
             let word = try Self.readWord(bytes, &index)
             guard let word = String(validating: word, as: UTF8.self), !word.contains("\0") else {
-                throw .malformed("not a text in UTF-8")
+                throw .malformed("not valid UTF-8 text")
             }
             isBare = !"\"'".utf8.contains(bytes[start])
             if isBare, words.count == 1, !hasSeparator, word == "=" || word == ":" {

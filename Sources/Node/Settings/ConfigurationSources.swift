@@ -62,7 +62,7 @@ struct ConfigurationSources {
                 continue
             }
             guard !variable.texts[0].unicodeScalars.contains("\u{FFFD}") else {
-                throw .at(place: variable.place, .malformed("not a text in UTF-8"))
+                throw .at(place: variable.place, .malformed("not valid UTF-8 text"))
             }
             effective.append(variable)
         }

@@ -82,7 +82,7 @@ enum Manual {
         switch setting.agreement {
         case .own: break
         case .same: facts += " Should be the same on all nodes."
-        case .founded: facts += " Only for founding a cluster."
+        case .founded: facts += " Only for bootstrapping a cluster."
         }
         for line in wrapped(facts, width: 88) { out += "# \(line)\n" }
         // Nothing to show for what is empty by default: a line to copy stays a comment.

@@ -7,7 +7,7 @@ extension Setting {
             CheckedText(placeholder: "LOCATION", rule: BackupLocation.rule) {
                 BackupLocation($0) != nil
             },
-            default: "", isChangeable: true, "where scheduled backups go",
+            default: "", isChangeable: true, "destination of scheduled backups",
             """
             A directory or s3://BUCKET/PREFIX. Set it on every node: one of them makes each backup,
             and another takes over if that one is down. It needs feature level 4.
@@ -16,15 +16,15 @@ extension Setting {
             .backups, "backup-period", \.backupPeriodSeconds, TimeSpan(.seconds, 1...31_536_000),
             default: "3600", isChangeable: true, "time between scheduled backups",
             """
-            It bounds the writes that a restore loses. A backup that fails is tried again within a
+            It limits how many recent writes a restore can lose. A failed backup is retried within a
             minute.
             """),
         Setting(
             .backups, "backup-keep", \.backupsKept, Count(1...10_000), default: "48",
             isChangeable: true, "how many backups the schedule keeps",
             """
-            After each scheduled backup, older ones in 'backup-destination' are removed, also those
-            that martletctl has made there.
+            After each scheduled backup, older ones in 'backup-destination' are removed, including
+            those made with martletctl.
             """),
         Setting(
             .backups, "s3-endpoint", \.s3Endpoint,

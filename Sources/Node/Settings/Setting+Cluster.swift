@@ -55,9 +55,9 @@ extension Setting {
         Setting(
             .cluster, "restore-cluster", \.restoreCluster,
             BoundedText(range: 0...32, placeholder: "ID"), default: "",
-            "the cluster whose backup 'restore' takes",
+            "the cluster whose backup 'restore' uses",
             """
-            Its ID, or the beginning of it, as `martletctl backup --list` shows it. A restore from a
+            Its ID, or a prefix of the ID, as `martletctl backup --list` shows it. A restore from a
             location with backups of several clusters needs this or a backup's name.
             """),
         Setting(

@@ -32,9 +32,9 @@ extension Setting {
         Setting(
             .overload, "stream-rate-max", \.streamRateMax, Automatic(ByteSize(1 << 20...16 << 30)),
             default: "auto", isChangeable: true,
-            "maximum bytes per second of rebalancing without clients",
+            "maximum bytes per second of rebalancing on an idle node",
             """
-            Limits what a node sends and receives of moving partitions while it has no client
+            Limits the partition data that a node streams in and out while it has no client
             load. Under load the background rate applies. 'auto' is 1gb, or 'background-rate-max'
             if that is above 1gb or below its default.
             """),

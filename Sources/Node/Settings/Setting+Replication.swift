@@ -63,7 +63,7 @@ extension Setting {
             Choice(among: ConsistencyMode.ofNodes),
             default: "ordered",
             agreement: .same,
-            "whether commands on a key exclude each other across nodes",
+            "whether commands on a key are serialized across nodes",
             """
             With 'ordered', commands that depend on a key's value lock it at its replicas, so they
             are linearizable while all nodes are up. With 'available' they cost less, but two racing

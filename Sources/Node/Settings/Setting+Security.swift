@@ -71,7 +71,7 @@ extension Setting {
             .security, "flush", \.allowsFlush, Flag(), default: "no", isChangeable: true,
             "allow FLUSHALL and FLUSHDB",
             """
-            Both commands delete all data on all nodes. With no, they return an error, and so
+            Both commands delete data on all nodes. With no, they return an error, and so
             does a DKEYS DELETE whose pattern has no literal character.
             """),
     ]
