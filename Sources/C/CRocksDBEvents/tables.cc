@@ -64,7 +64,7 @@ char *martlet_table_forget(const char *directory, void *options, uint64_t number
                                           std::to_string(number)};
   const std::unique_ptr<rocksdb::LDBCommand> command(
       rocksdb::LDBCommand::InitFromCmdLineArgs(words, all, rocksdb::LDBOptions(), &families));
-  if (command == nullptr) return strdup("RocksDB cannot take a table out of its list");
+  if (command == nullptr) return strdup("RocksDB has no command to remove an SST file");
   command->Run();
   rocksdb::LDBCommandExecuteResult result = command->GetExecuteState();
   return result.IsFailed() ? strdup(result.ToString().c_str()) : nullptr;

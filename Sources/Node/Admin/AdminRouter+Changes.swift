@@ -14,7 +14,7 @@ extension AdminRouter {
         guard let field = fields.first(where: { $0.name == "changes" }) else { return nil }
         let policy = ChangeStream.Policy(scope, retentionSeconds: try retention(field.value))
         guard scope != .everything || fields.count == 1 else {
-            throw .refused("all keys together take only 'changes'")
+            throw .refused("only 'changes' can be set for all keys at once")
         }
         // Before any part of the request is made.
         let current = try backend.keyspaces()

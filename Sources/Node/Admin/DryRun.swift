@@ -33,7 +33,7 @@ public enum DryRun: Equatable, Sendable {
         let needsNode = text("weight") != nil || text("zone") != nil
         guard changes.count <= 1, needsNode != node.isEmpty else {
             throw .refused(
-                "name one change: leave=NODES, node=NODE with weight= or zone=, partitions=, "
+                "specify one change: leave=NODES, node=NODE with weight= or zone=, partitions=, "
                     + "replicas=, add_region= or remove_region=")
         }
         guard let change = changes.first else { return nil }

@@ -209,7 +209,7 @@ public final class HTTPServer: Sendable {
             UInt(bitPattern: connection), isProbe: server.probes.contains(request.path),
             nowMs: nowMs)
         guard isAdmitted else {
-            return unsafe send(.error(503, "too many requests at once"), connection)
+            return unsafe send(.error(503, "too many concurrent requests"), connection)
         }
         let response = server.handler(request)
         if response.delayMs > 0 { usleep(UInt32(response.delayMs) * 1000) }

@@ -48,14 +48,14 @@ public struct IndexReport: Sendable {
         return [
             Metric(
                 "martlet_index_partitions_pending", .gauge,
-                "Partitions of this node that a secondary index does not cover yet.",
+                "Partitions on this node that the secondary index has not indexed yet.",
                 samples { $0.partitions.held - $0.partitions.indexed }),
             Metric(
                 "martlet_index_queries_total", .counter,
-                "FT.SEARCH commands of this node's clients.", samples(\.queries.all)),
+                "FT.SEARCH commands from this node's clients.", samples(\.queries.all)),
             Metric(
                 "martlet_index_query_failures_total", .counter,
-                "FT.SEARCH commands of this node's clients that got an error.",
+                "FT.SEARCH commands from this node's clients that failed.",
                 samples(\.queries.failed)),
         ]
     }

@@ -131,7 +131,7 @@ extension WaitReport {
     private static func rateLimit(_ rates: (min: String, max: String, idle: String)) -> WaitReport {
         WaitReport(
             reason: .rateLimit, node: nil,
-            message: "copying is limited to \(rates.idle) a second per node, and to between "
+            message: "streaming is limited to \(rates.idle) per second per node, and to between "
                 + "\(rates.min) and \(rates.max) while clients are served",
             remedy: "raise 'stream-rate-max', or 'background-rate-max' and 'background-rate-min', "
                 + "on each node with 'martletctl config set'")
@@ -154,7 +154,7 @@ extension WaitReport {
             report(.clock, "has a wrong clock, and accepts no partitions", "set its clock" + abort)
         case .corruption:
             report(
-                .corruption, "has a corrupt SST file that hides keys of which it has the only copy",
+                .corruption, "has a corrupt SST file that affects keys with no other replica",
                 "restart it once with '--recover yes'" + abort)
         case .unreadable:
             report(.unreadable, "cannot read a partition", "check its log and its disk" + abort)

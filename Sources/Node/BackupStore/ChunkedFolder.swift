@@ -198,7 +198,7 @@ public struct ChunkedFolder {
             }
             try pinned.verify(source)
             guard pinned.identity(of: source) == file.identity else {
-                throw .refused(reason: "\(file.name) has changed while it was copied: try again")
+                throw .refused(reason: "\(file.name) changed while it was being copied: try again")
             }
             manifest.files.append(file)
         }

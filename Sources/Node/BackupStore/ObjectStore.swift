@@ -70,7 +70,7 @@ public final class DirectoryStore: ObjectStore {
             return try FileSystem.freeBytes(at: folder)
         }
         guard free - bytes.count >= freeBytesMin else {
-            throw .full(reason: "\(title): less than 'disk-floor' is free there")
+            throw .full(reason: "\(title): free space is below 'disk-floor'")
         }
         try withFiles { () throws(PlatformError) in
             try FileSystem.writeAtomically(pieces: pieces(of: bytes), to: title + "/" + name)

@@ -11,7 +11,7 @@ struct S3Credentials {
     init(file path: String) throws(StorageError) {
         guard !path.isEmpty else { throw .refused(reason: "'s3-credentials-file' is not set") }
         guard let bytes = try? FileSystem.read(path, bytesMax: 1 << 20) else {
-            throw .refused(reason: "the file that 's3-credentials-file' names cannot be read")
+            throw .refused(reason: "cannot read the file set in 's3-credentials-file'")
         }
         var (values, isDefault) = ([Substring: String](), true)
         for line in bytes.split(separator: UInt8(ascii: "\n")) {

@@ -100,12 +100,12 @@ public final class S3Store: ObjectStore {
             guard next != continuation else { break }
             continuation = next
         }
-        throw .refused(reason: "\(title): 's3-endpoint' has sent an invalid listing")
+        throw .refused(reason: "\(title): 's3-endpoint' returned an invalid listing")
     }
 
     /// Every request is idempotent, so all are retried.
     private func send(_ request: S3Request) throws(StorageError) -> ObjectContents {
-        var reason = "it was stopped"
+        var reason = "the operation was stopped"
         for attempt in 0..<Self.attemptsMax {
             let pauseMs = attempt == 0 ? 0 : min(25 << UInt32(attempt), Self.pauseMsMax)
             for _ in 0..<pauseMs / 50 where !isCancelled() { SystemClock.sleep(ms: 50) }

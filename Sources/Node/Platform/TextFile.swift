@@ -5,7 +5,7 @@ public enum TextFile {
 
     public static func lines(at path: String) throws(PlatformError) -> [String] {
         guard let lines = lines(of: try FileSystem.read(path, bytesMax: bytesMax)) else {
-            throw .failed(operation: "reading", subject: path, reason: "not a text in UTF-8")
+            throw .failed(operation: "reading", subject: path, reason: "not valid UTF-8 text")
         }
         return lines
     }

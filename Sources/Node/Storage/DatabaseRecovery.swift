@@ -96,7 +96,7 @@ struct DatabaseRecovery {
             try checkTables(listed)
         } catch {
             guard error.isDamage else { throw error }
-            findings.append("the list of SST files: \(error.reason)")
+            findings.append("the RocksDB manifest: \(error.reason)")
             try beginAnew()
         }
     }

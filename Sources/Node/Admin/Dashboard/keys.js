@@ -17,7 +17,7 @@ export function startUsage() {
     try {
       render(byId("usage"), usage(await measure(byId("prefix").value)));
     } catch (error) {
-      render(byId("usage"), callout("warning", "The space cannot be measured", format.sentence(error.message)));
+      render(byId("usage"), callout("warning", "Space usage cannot be measured", format.sentence(error.message)));
     }
     button.disabled = false;
   });

@@ -18,7 +18,7 @@ const states = {
 export function showRegions({ regions: report }) {
   byId("regions-card").hidden = !report;
   if (!report) return;
-  const change = report.scope_change ? `; keys are changing their scope (${report.scope_change})` : "";
+  const change = report.scope_change ? `; a scope change is in progress (${report.scope_change})` : "";
   const areSeveral = report.regions.filter(storesData).length > 1;
   render(byId("regions-scope"), areSeveral && `The default scope is ${report.default_scope}${change}`);
   render(byId("regions"), table("Regions",

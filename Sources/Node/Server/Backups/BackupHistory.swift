@@ -47,7 +47,7 @@ final class BackupHistory: Sendable {
         batch.put(NodeFactKey.lastBackup, bytes, in: .meta)
         do { try services.storage.writeOrThrow(batch) } catch {
             services.log.warn(
-                "the time of the last backup was not stored", ["reason": .describing(error)])
+                "failed to store the time of the last backup", ["reason": .describing(error)])
         }
     }
 
@@ -76,10 +76,11 @@ final class BackupHistory: Sendable {
                 ageSeconds.map { [MetricSample(Double($0))] } ?? []),
             .gauge(
                 "martlet_backup_period_seconds",
-                "The 'backup-period'; 0 without a 'backup-destination'.", Double(periodSeconds)),
+                "Interval between scheduled backups; 0 if 'backup-destination' is not set.",
+                Double(periodSeconds)),
             .counter(
                 "martlet_backup_failures_total",
-                "Scheduled backups that this node has begun and that have failed.",
+                "Scheduled backups started by this node that failed.",
                 failures.load(ordering: .relaxed)),
         ]
     }

@@ -87,7 +87,7 @@ final class BackupKeeper: Sendable {
                 || !FileSystem.isWithin(
                     order.directory, services.configuration.current.dataDirectory)
         else {
-            throw .refused("a backup in the data directory would be lost with it")
+            throw .refused("the backup location must be outside the data directory")
         }
         let admission = state.withLock { state -> Result<BackupReport, AdminError> in
             if let activity = Self.obstacle(to: order.task, state) {
@@ -147,7 +147,7 @@ final class BackupKeeper: Sendable {
     func stop(_ number: Int? = nil) -> BackupReport {
         for operation in state.withLock({ $0.running })
         where number ?? operation.number == operation.number {
-            operation.stop("it was stopped")
+            operation.stop("the operation was stopped")
         }
         return report(of: number)
     }

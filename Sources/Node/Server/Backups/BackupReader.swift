@@ -68,7 +68,7 @@ struct BackupReader {
             }
         }
         guard let latest = topologies.max(by: { $0.epoch < $1.epoch }) else {
-            throw .corrupt(reason: "\(store.title): no member's part of it can be read")
+            throw .corrupt(reason: "\(store.title): no member's backup can be read")
         }
         (topology, self.parts, self.tolerate) = (latest, parts, tolerate)
     }

@@ -120,7 +120,7 @@ final class BackupSchedule: BackupTransport, Sendable {
 
     func ask(_ node: Int, _ method: String, _ order: JSON?) throws(BackupRun.Failure) -> JSON {
         guard stopped.wait(timeoutMs: 0) == nil else {
-            throw BackupRun.Failure("the schedule's node is stopping")
+            throw BackupRun.Failure("the node that runs the scheduled backup is stopping")
         }
         let (words, latch) = (
             [BackupKeeper.word, Array(method.utf8), Array((order ?? .null).text.utf8)],

@@ -73,14 +73,14 @@ extension BackupTask {
             case .failed(let failure): reason = failure
             }
             services.log.info(
-                "the pause of writes for a backup has failed", ["reason": .text(reason)])
+                "failed to pause writes for a backup", ["reason": .text(reason)])
         }
         throw .refused(reason: "writes could not be paused in \(Self.cutsMax) attempts: \(reason)")
     }
 
     func upload(_ name: String, cut: Int, members: [Int]) throws(StorageError) {
         guard let pin = keeper.state.withLock({ $0.pin?.cut == cut ? $0.pin.take() : nil }) else {
-            throw .refused(reason: "its files are no longer pinned: run the backup again")
+            throw .refused(reason: "the backup's files are no longer pinned: run the backup again")
         }
         try upload(pin, note(name, epoch: pin.epoch, members: members))
     }
@@ -105,8 +105,8 @@ extension BackupTask {
             if renewed > 0 {
                 report { $0.figures["archived_chunks"] = renewed }
                 services.log.warn(
-                    "chunks of backups were archived, and were stored again: exclude the location "
-                        + "from lifecycle rules that archive",
+                    "archived backup chunks were uploaded again: exclude the backup location "
+                        + "from lifecycle rules that archive objects",
                     ["chunks": .integer(renewed), "folder": .text(folder.title)])
             }
         } catch {
@@ -127,7 +127,7 @@ extension BackupTask {
         guard let upload = keeper.state.withLock({ $0.upload }), upload.header.note.cut == cut,
             upload.directory == order.directory
         else {
-            throw .refused(reason: "it has not uploaded this backup")
+            throw .refused(reason: "the node has not uploaded this backup")
         }
         try folder.chunked.commit(upload.header, number: upload.number)
         report { $0.name = upload.header.note.name }
@@ -137,7 +137,7 @@ extension BackupTask {
             show(try folder.parts())
         } catch {
             services.log.warn(
-                "unused chunks of backups were not removed", ["reason": .text(error.reason)])
+                "failed to remove unused backup chunks", ["reason": .text(error.reason)])
         }
     }
 
@@ -185,7 +185,7 @@ extension BackupTask {
         try files.add(services.database, note: note.json.text) { [self, path = files.path] bytes in
             do throws(StorageError) {
                 guard (try? FileSystem.freeBytes(at: path)) ?? .max >= floor else {
-                    throw .full(reason: "\(path): less than 'disk-floor' is free there")
+                    throw .full(reason: "\(path): free space is below 'disk-floor'")
                 }
                 try noteCopied(bytes, isCopied: true)
                 return true
@@ -195,7 +195,7 @@ extension BackupTask {
             }
         }
         guard let backup = files.all.last else {
-            throw .corrupt(reason: "\(files.path) has lost the backup")
+            throw .corrupt(reason: "\(files.path): the new backup is missing")
         }
         do throws(StorageError) {
             try checkEpoch(of: note)

@@ -33,7 +33,7 @@ struct ConfigurationCommands: NodeCommandHandler {
             return answer(
                 .error(
                     "ERR CONFIG SET failed (possibly related to argument '\(name)') - "
-                        + "not a text in UTF-8"))
+                        + "not valid UTF-8 text"))
         }
         let assignments = stride(from: 0, to: words.count, by: 2).map {
             (name: words[$0], value: words[$0 + 1])

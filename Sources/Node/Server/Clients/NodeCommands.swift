@@ -23,7 +23,7 @@ extension NodeCommandHandler {
         let isAccepted = node.workers.submit { node.answer(number, work()) }
         guard !isAccepted else { return }
         node.answer(
-            number, .error("OVERLOADED", .notDone, "too much work waits for the disk"))
+            number, .error("OVERLOADED", .notDone, "the disk I/O queue is full"))
     }
 }
 

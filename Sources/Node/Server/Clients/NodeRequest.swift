@@ -50,7 +50,7 @@ enum NodeRequest: Sendable {
         }
         // It has one thread, so an older value never overwrites a newer one.
         guard !node.scriptWriter.submit({ finish(perform(on: node)) }) else { return }
-        finish(.error("OVERLOADED", .notDone, "too much work waits for the disk"))
+        finish(.error("OVERLOADED", .notDone, "the disk I/O queue is full"))
     }
 
     private func perform(on node: NodeServices) -> Reply {

@@ -51,7 +51,7 @@ struct ToolCommands: NodeCommandHandler {
     // MARK: MEMORY
 
     private static let memoryAdvice =
-        "'memory' bounds what is cached and what waits to be written to the disk, 'client-memory' "
-        + "what clients make the node hold: INFO memory shows how much that is.\n"
+        "'memory' limits the caches and memtables, and 'client-memory' limits the client "
+        + "buffers. INFO memory shows the current usage.\n"
 
 }

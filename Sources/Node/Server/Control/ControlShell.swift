@@ -252,7 +252,7 @@ final class ControlShell {
     private func tick() {
         let nowNs = host.loop.now.monotonicNs
         for proposal in waiting where proposal.deadlineNs <= nowNs {
-            finish(proposal.id, "the node that leads did not answer: the change may still be made")
+            finish(proposal.id, "the Raft leader did not respond: the change may still be made")
         }
         apply(.ticked)
         guard !isStopped else { return }
@@ -472,7 +472,7 @@ final class ControlShell {
         }
         if let plan = topology.plan, plan != before.plan {
             services.log.info(
-                plan.isAborted ? "the plan is aborted" : "a rebalance is planned",
+                plan.isAborted ? "the plan was aborted" : "a rebalance is planned",
                 [
                     "plan": .integer(Int(clamping: plan.number)), "state": .text("\(plan.state)"),
                     "vnodes": .integer(plan.moves),
@@ -480,7 +480,7 @@ final class ControlShell {
         }
         if topology.partitioning != before.partitioning {
             services.log.info(
-                "partitions are split", ["partitions": .integer(topology.partitioning.count)])
+                "partitions were split", ["partitions": .integer(topology.partitioning.count)])
         }
         if topology.featureLevel > before.featureLevel {
             services.log.info(
@@ -496,7 +496,7 @@ final class ControlShell {
             services.log.info("the replication factor has changed", ["n": .integer(topology.n)])
         }
         if topology.flushStamp > before.flushStamp {
-            services.log.warn("all data of the cluster is flushed", [:])
+            services.log.warn("all data in the cluster was flushed", [:])
         }
     }
 

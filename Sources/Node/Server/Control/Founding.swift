@@ -38,8 +38,8 @@ final class Founding: Sendable {
             switch state {
             case .isOver: nil
             case .isWaiting:
-                "this node founds a cluster, and first listens whether members of another one "
-                    + "look for it here"
+                "this node is bootstrapping a cluster, and is first checking that no existing "
+                    + "cluster lists its address"
             case .isGivenUp(let reason): reason
             }
         }
@@ -62,10 +62,10 @@ final class Founding: Sendable {
         guard !isAsked else { return nil }
         let source = address.map { " (heard from \($0))" } ?? ""
         let reason =
-            "members of cluster \(cluster) know this address as one of theirs\(source): this "
-            + "node's data directory was lost, or its address was another's. It serves nothing. "
-            + "To be the member again, start it with an empty data-dir, 'join' and 'recover yes'; to go on with a cluster "
-            + "of its own all the same, start it once with 'found yes'"
+            "cluster \(cluster) lists this address as a member's\(source): this node's data "
+            + "directory was lost, or the address was reused. The node serves no requests. "
+            + "To rejoin as that member, start it with an empty data-dir, 'join' and 'recover "
+            + "yes'; to run a separate cluster anyway, start it once with 'found yes'"
         return state.withLock { state in
             if case .isGivenUp = state { return nil }
             state = .isGivenUp(reason)

@@ -28,6 +28,6 @@ extension Shard {
         {
             return
         }
-        done(.error("OVERLOADED", .notDone, "too much work waits for the disk"))
+        done(.error("OVERLOADED", .notDone, "the disk I/O queue is full"))
     }
 }

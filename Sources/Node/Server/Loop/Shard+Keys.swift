@@ -13,7 +13,7 @@ internal import Synchronization
 /// What reading many keys needs: see `KeyReader`.
 extension Shard {
     private static let overloaded = ScanAnswer.failed(
-        .error("OVERLOADED", .notDone, "too much work waits for the disk"))
+        .error("OVERLOADED", .notDone, "the disk I/O queue is full"))
 
     var shardCount: Int { services.shardCount }
 

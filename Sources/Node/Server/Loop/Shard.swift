@@ -194,7 +194,7 @@ final class Shard {
     func serve(_ request: ReplySourceRequest, done: @escaping @Sendable (Reply) -> Void) {
         guard let work = dataPlane.serve(request, now: now) else { return done(.null) }
         if !services.workers.submit({ done(work()) }) {
-            done(.error("OVERLOADED", .notDone, "too many reads wait for the disk"))
+            done(.error("OVERLOADED", .notDone, "too many reads are waiting for the disk"))
         }
     }
 
@@ -255,7 +255,7 @@ final class Shard {
         guard case .client(let number) = request.origin else { return }
         clients.statistics.mailboxRefusals += 1
         clients.complete(
-            number, .error("OVERLOADED", .notDone, "too many requests wait for the shard's loop"))
+            number, .error("OVERLOADED", .notDone, "the shard's request queue is full"))
     }
 
     var isEpochConfirmed: Bool { dataPlane.readIsEpochConfirmed(now: loop.now) }
@@ -691,7 +691,7 @@ final class Shard {
         guard !numbers.isEmpty else { return }
         let isFull = services.storage.spaceState != .ample
         let (code, reason) =
-            isFull ? ("DISKFULL", "the disk is full") : ("OVERLOADED", "the disk lags")
+            isFull ? ("DISKFULL", "the disk is full") : ("OVERLOADED", "the disk is too slow")
         let reply = Reply.error(code, .unknown, "\(reason): the answer could not be stored in time")
         for number in numbers { deliver(.reply(number, reply, after: .none)) }
     }

@@ -60,8 +60,8 @@ struct VerificationWatch {
 
     private func logAlone() {
         services.log.warn(
-            "this directory was restored or copied and knows no other member. It serves, but "
-                + "purges no tombstones in case the cluster has grown since. If this is the only "
+            "the data directory was restored or copied and lists no other member. Tombstone GC "
+                + "is paused in case the cluster has grown since. If this is the only "
                 + "node, start it once with '--found yes'", [:])
     }
 }

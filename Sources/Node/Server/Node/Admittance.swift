@@ -48,7 +48,7 @@ struct Admittance {
                     throw StartFailure("\(configuration.dataDirectory): \(reason)")
                 }
                 if reason != lastReason {
-                    log.warn("waiting to find out which member this is", ["reason": .text(reason)])
+                    log.warn("cannot identify this member yet", ["reason": .text(reason)])
                 }
                 lastReason = reason
                 noteWait(reason)

@@ -47,7 +47,7 @@ extension Configuration {
                     + "'martletctl region rename'; to move the node, \(remedy)")
         }
         if isWitness != member.isWitness {
-            let (setting, role) = isWitness ? ("yes", "no witness") : ("no", "a witness")
+            let (setting, role) = isWitness ? ("yes", "not a witness") : ("no", "a witness")
             warnings.append(
                 "'witness' is \(setting) here, but this member is \(role), which takes precedence: "
                     + "to change its role, \(remedy)")

@@ -50,7 +50,7 @@ struct Drain {
             }
             guard nowNs < startNs + timeoutNs else {
                 return services.log.warn(
-                    "drain-timeout-ms has passed: requests still in flight get no reply",
+                    "drain-timeout-ms expired: requests still in flight get no reply",
                     ["busy_clients": .integer(busy), "open_clients": .integer(open)])
             }
             SystemClock.sleep(ms: ClientDesk.drainTickMs)

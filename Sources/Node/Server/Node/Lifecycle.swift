@@ -96,7 +96,7 @@ final class Lifecycle: Sendable {
     /// Ends a start that was asked to stop.
     func exitBeforeServing() -> Never {
         notify([.stopping])
-        log?.info("stopped before the start was complete", [:])
+        log?.info("stopped before startup was complete", [:])
         ProcessExit.now(status: 0)
     }
 

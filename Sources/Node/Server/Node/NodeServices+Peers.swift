@@ -24,7 +24,7 @@ extension NodeServices: PeerServices {
             do throws(StorageError) {
                 try facts.store(foreignCluster: hello.clusterID)
             } catch {
-                fail("failed to store that another cluster lists this address: \(error)")
+                fail("failed to record that another cluster lists this address: \(error)")
             }
         }
     }

@@ -30,7 +30,7 @@ struct ForwardedReads {
         else { return nil }
         var error: [UInt8] = []
         ReplyEncoder.betweenNodes.encode(
-            .error("OVERLOADED", .notDone, "too many large replies wait to be sent between nodes"),
+            .error("OVERLOADED", .notDone, "too many large replies are queued between nodes"),
             into: &error)
         return .forwarded(id: id, reply: error)
     }

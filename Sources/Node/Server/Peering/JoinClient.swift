@@ -84,7 +84,7 @@ final class JoinClient: StreamHandler {
             client.start(address, credentials.tls, loop, lookupMsMax: lookupMsMax)
         }
         signal.wait()
-        return box.value.withLock { $0 } ?? .failed("no answer")
+        return box.value.withLock { $0 } ?? .failed("no response")
     }
 
     private func start(
@@ -94,7 +94,7 @@ final class JoinClient: StreamHandler {
         stream = tls.connect(
             loop: loop, to: address, timeoutMs: timeoutMs, lookupMsMax: lookupMsMax, handler: self)
         timer = Timer(loop: loop) { [self] in
-            finish(.failed("no answer in time (is this its 'peer-listen'?)"))
+            finish(.failed("no response in time (is this its 'peer-listen'?)"))
         }
         timer?.set(afterMs: timeoutMs)
     }

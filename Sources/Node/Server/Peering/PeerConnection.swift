@@ -223,7 +223,7 @@ final class PeerConnection: StreamHandler {
         case .awaitingProof(let hello, let expected):
             guard case .proof(let code)? = try? PeerHandshake.decode(payload),
                 Cryptography.constantTimeEquals(code, expected)
-            else { return reject("the cluster's secret is not known here", stream) }
+            else { return reject("authentication failed: 'cluster-secret' differs", stream) }
             admit(hello, stream)
         case .member(let node): takeMessages(payload, from: node)
         case .joiner: takeMessages(payload, from: nil)
@@ -252,7 +252,7 @@ final class PeerConnection: StreamHandler {
         }
         if hello.purpose == .member, hello.clusterID == host.topology.clusterID {
             if let member = host.topology.member(hello.number), member.id != hello.nodeID {
-                return reject("node \(hello.number) is somebody else", stream)
+                return reject("node \(hello.number) is registered with a different ID", stream)
             }
             switch verdict(on: hello) {
             case .fine: break
@@ -261,12 +261,12 @@ final class PeerConnection: StreamHandler {
                 let code = prove(PeerHandshake.notice(to: hello, life: life, address: place))
                 return reject(
                     .copy(address: place, life: life, code: code),
-                    "a copy of a node that runs at \(address)", stream)
+                    "the peer is a copy of the node running at \(address)", stream)
             case .forgotten(let life):
                 let code = prove(PeerHandshake.notice(to: hello, life: life, address: nil))
                 return reject(
                     .forgotten(life: life, code: code),
-                    "its data directory is an earlier state of it", stream)
+                    "the peer's data directory was rolled back to an earlier state", stream)
             }
         }
         if hello.purpose == .join, let reason = services.founding.obstacle {
@@ -308,7 +308,7 @@ final class PeerConnection: StreamHandler {
         case .member:
             guard hello.clusterID == host.topology.clusterID else {
                 services.heardOf(hello, at: stream.peer, host.topology)
-                return reject("this is another cluster", stream)
+                return reject("the nodes belong to different clusters", stream)
             }
             guard services.admit(hello.nodeID, life: hello.life) else {
                 return drop("superseded by a newer incarnation of the node")

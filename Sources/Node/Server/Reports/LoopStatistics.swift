@@ -26,13 +26,13 @@ struct LoopStatistics: Sendable {
             .total("martlet_loop_passes_total", "Iterations of the shards' event loops.", passes),
             .total(
                 "martlet_loop_background_passes_total",
-                "Iterations that ran timers or background work.", backgroundPasses),
+                "Event loop iterations that ran timers or background work.", backgroundPasses),
             .total(
                 "martlet_loop_long_background_passes_total",
-                "Iterations that spent more than 0.5 ms of CPU time on those.", longBackgroundPasses
-            ),
+                "Event loop iterations with more than 0.5 ms of CPU time in background work.",
+                longBackgroundPasses),
             .total(
-                "martlet_write_batches_total", "Write batches that the shards gave to RocksDB.",
+                "martlet_write_batches_total", "Write batches submitted to RocksDB.",
                 writeBatches),
             .total(
                 "martlet_peer_frames_sent_total",

@@ -22,7 +22,7 @@ extension Metric {
         return [
             Metric(
                 "martlet_keyspace_size_bytes", .gauge,
-                "Keys and values of a bounded keyspace or database, in one copy of the cluster.",
+                "Size of keys and values in a bounded keyspace or database, before replication.",
                 samples { $1.reduce(0) { $0 + $1.bytes } }),
             Metric(
                 "martlet_keyspace_size_max_bytes", .gauge,

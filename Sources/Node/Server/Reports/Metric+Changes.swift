@@ -9,7 +9,7 @@ extension Metric {
                 "Size of this node's journals of changed keys; see 'journal-bytes-max'.",
                 Double(sum(\.journals.bytes))),
             .counter(
-                "martlet_journal_entries_total", "Changes of keys that this node has journaled.",
+                "martlet_journal_entries_total", "Key changes that this node has journaled.",
                 sum(\.journals.entries)),
             .counter(
                 "martlet_changes_reported_total", "Keys that DCHANGES has returned at this node.",

@@ -109,7 +109,7 @@ struct NodeMetrics {
         return [
             .gauge("martlet_clients", "Connected clients.", Double(clients.count)),
             .gauge(
-                "martlet_blocked_clients", "Clients that wait in a blocking command.",
+                "martlet_blocked_clients", "Clients waiting in a blocking command.",
                 Double(total.blockedClients)),
             .gauge(
                 "martlet_subscribed_clients", "Clients with pub/sub subscriptions.",
@@ -127,7 +127,7 @@ struct NodeMetrics {
                 total.scriptAborts),
             .total(
                 "martlet_non_atomic_commands_total",
-                "Multi-key commands and MULTI blocks on ordered keys that ran in parts.",
+                "Multi-key commands and MULTI blocks on ordered keys that ran non-atomically.",
                 total.fallbacks.values.reduce(0, +)),
             Metric(
                 "martlet_atomicity_fallbacks_total", .counter,
@@ -148,7 +148,7 @@ struct NodeMetrics {
                 total.transactionGroups),
             .gauge(
                 "martlet_transactions_in_doubt",
-                "Transactions whose prepared writes wait here for the decision.",
+                "Transactions prepared on this node that await the commit decision.",
                 Double(total.inDoubtCount)),
             .total(
                 "martlet_client_connections_total", "Client connections accepted.",
@@ -255,12 +255,12 @@ struct NodeMetrics {
             ),
             (
                 "unbatched_keys", \.unbatchedKeys,
-                "Keys that left a batch, and were sent again alone."
+                "Keys taken out of a multi-key batch and retried individually."
             ),
             ("lock_rounds", \.lockRounds, "Quorum reads that locked their key, in ordered mode."),
             (
                 "log_elections", \.logElections,
-                "Elections of partition logs that this node has won."
+                "Partition log leader elections that this node won."
             ),
             (
                 "log_writes", \.logWrites,
@@ -273,20 +273,20 @@ struct NodeMetrics {
             ),
             (
                 "lock_timeouts", \.lockTimeouts,
-                "Locks that expired, and peers that were found stalled."
+                "Key locks and lock waits that timed out, and peers detected as stalled."
             ),
             ("proposals", \.proposals, "Proposals of ordered writes that this node has made."),
             (
                 "proposals_refused", \.proposalsRefused,
-                "Proposals that every replica refused, so that their commands ran again or failed."
+                "Write proposals rejected by every replica; their commands were retried or failed."
             ),
             (
                 "proposals_abandoned", \.proposalsAbandoned,
-                "Proposals that ended with an unknown outcome."
+                "Write proposals that ended with an unknown outcome."
             ),
             (
                 "forward_inquiries", \.inquiries,
-                "Forwarded writes whose outcome was asked of the replicas, since their coordinator was silent."
+                "Forwarded writes resolved by asking replicas, as the coordinator did not respond."
             ),
             (
                 "context_actors_pruned", \.actorsPruned,
@@ -294,7 +294,7 @@ struct NodeMetrics {
             ),
             (
                 "amnesias", \.amnesias,
-                "Times this node found writes of its own that it had lost, and changed actors."
+                "Times this node detected that it had lost its own writes and changed its actor ID."
             ),
             (
                 "peer_refusals", \.refusals,
@@ -428,11 +428,11 @@ struct NodeMetrics {
                 "martlet_logs_led", .gauge, "Partition logs that this node leads.",
                 perShard { Double($0.figures.logs.led) }),
             Metric(
-                "martlet_log_entries", .gauge, "Log entries that a majority has not applied yet.",
+                "martlet_log_entries", .gauge, "Partition log entries not applied by a majority.",
                 perShard { Double($0.figures.logs.entries) }),
             Metric(
                 "martlet_log_lag_entries", .gauge,
-                "The most committed entries of one log that a follower has not applied.",
+                "Largest follower lag of any partition log, in committed entries not yet applied.",
                 perShard { Double($0.figures.logs.lag) }),
             Metric(
                 "martlet_logs_stuck", .gauge,
@@ -440,7 +440,7 @@ struct NodeMetrics {
                 perShard { Double($0.figures.logs.stuck.count) }),
             Metric(
                 "martlet_log_writes_skipped_total", .counter,
-                "Logged writes skipped because no replica had the collection that they change.",
+                "Partition log writes skipped because no replica had the collection to modify.",
                 perShard { Double($0.figures.logs.skipped) }),
             Metric(
                 "martlet_object_cache_bytes", .gauge, "Size of the cache of decoded objects.",

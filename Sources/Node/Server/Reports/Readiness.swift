@@ -76,7 +76,7 @@ struct Readiness {
             guard let sinceNs = loop?.uninformedNs else { return true }
             return nowNs < sinceNs + Self.uninformedNsMax
         }
-        return isInformed ? nil : "waiting for the other members to confirm the topology epoch"
+        return isInformed ? nil : "waiting for a majority to confirm the topology epoch"
     }
 
     private var fitnessObstacle: String? {

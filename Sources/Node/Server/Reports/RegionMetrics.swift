@@ -38,7 +38,7 @@ struct RegionMetrics {
                 members { present.contains($0.number) }),
             .gauge(
                 "martlet_scope_change_in_progress",
-                "1 while keys are changing their scope, else 0.",
+                "1 while a change of replication scope is in progress, else 0.",
                 topology.regions.scopeChange == nil ? 0 : 1),
         ]
     }

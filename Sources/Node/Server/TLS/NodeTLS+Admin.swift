@@ -31,7 +31,7 @@ extension NodeTLS {
                 expiry ?? []),
             .counter(
                 "martlet_tls_reload_failures_total",
-                "Attempts to load TLS certificates that failed and left the old ones in use.",
+                "Failed TLS certificate reloads; the previous certificates stayed in use.",
                 reloadFailures.load(ordering: .relaxed)),
             .counter(
                 "martlet_tls_handshake_failures_total",

@@ -55,8 +55,8 @@ final class Descriptors: Sendable {
         guard wanted > possible else { return nil }
         return .conflict(
             name: "maxclients",
-            reason: "'maxclients' is \(wanted), but the system lets this process have descriptors "
-                + "for \(possible) clients only (ulimit -n)")
+            reason: "'maxclients' is \(wanted), but the open file limit of this process allows "
+                + "only \(possible) clients (ulimit -n)")
     }
 
     func configure(_ configuration: Configuration) {

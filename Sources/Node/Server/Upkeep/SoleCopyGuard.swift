@@ -147,14 +147,14 @@ final class SoleCopyGuard: Sendable {
             state.withLock { $0.failure = (move, .corruption) }
             guard isLogDue() else { return false }
             services.log.error(
-                "moves are waiting: a corrupt SST file hides keys of which this node has the only "
-                    + "copy; restart it once with '--recover yes', or run 'martletctl abort'",
+                "rebalancing is blocked: a corrupt SST file affects keys with no other replica; "
+                    + "restart this node once with '--recover yes', or run 'martletctl abort'",
                 ["partition": .integer(partition.index)])
         } catch {
             state.withLock { $0.failure = (move, .unreadable) }
             guard isLogDue() else { return false }
             services.log.error(
-                "moves are waiting: a partition cannot be read; check the disk",
+                "rebalancing is blocked: a partition cannot be read; check the disk",
                 ["partition": .integer(partition.index), "reason": .describing(error)])
         }
         return false
