@@ -57,7 +57,7 @@ extension Martlet {
             for node in nodes {
                 guard let endpoint = Endpoint(node) else {
                     throw Self.misuse(
-                        "'\(Self.redacted(node))' is not a node's address: expected host, "
+                        "'\(Self.redacted(node))' is not a valid node address: expected host, "
                             + "host:port or [ipv6]:port")
                 }
                 if !seeds.contains(endpoint) { seeds.append(endpoint) }

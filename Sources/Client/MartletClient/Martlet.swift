@@ -61,7 +61,7 @@ public struct Martlet: Sendable {
             let network = try SocketCarrier(settings, configuration.observer, transport)
             carrier = configuration.observer?.observing(network) ?? network
         } catch {
-            throw ClientError(.busy, "the system refuses: \(error)", .notDone)
+            throw ClientError(.busy, "cannot start the client: \(error)", .notDone)
         }
         timeout = configuration.timeout
         (configured, consistency) = (configuration.consistency, configuration.consistency)
@@ -147,7 +147,7 @@ public struct Martlet: Sendable {
         _ words: [any StoredValue], on key: Key? = nil
     ) async throws(ClientError) -> MartletRESP.Reply {
         guard key != nil || tokens == nil else {
-            throw ClientError(.misuse, "a write with a token has to name its key", .notDone)
+            throw ClientError(.misuse, "a write with an idempotency token needs a key", .notDone)
         }
         let options = key == nil ? [] : options + (tokens?().words ?? [])
         var command = Command(words.map(\.storedBytes), options: options, key: key?.bytes)

@@ -175,7 +175,7 @@ extension Testimony {
         switch try reader.readByte() {
         case 0: break
         case 1: anchor = try LogPosition(from: &reader)
-        default: throw .invalid("testimony")
+        default: throw .invalid("log verification response")
         }
     }
 }
@@ -256,7 +256,7 @@ extension Electorate {
         let learners = try Self.nodes(from: &reader)
         self.init(voters: voters, learners: learners)
         guard self.voters == voters, self.learners == learners else {
-            throw .invalid("electorate out of order")
+            throw .invalid("Raft members out of order")
         }
     }
 

@@ -279,7 +279,7 @@ extension ControlPlane {
         }
         guard proposals.count < TopologyAuthority.proposalsMax else {
             let refusal = ControlMessage.refused(
-                id, reason: "too many changes of the topology are waiting: try again later",
+                id, reason: "too many topology changes are pending: try again later",
                 isFinal: false)
             return answer(proposer, refusal, into: &effects)
         }
@@ -301,7 +301,7 @@ extension ControlPlane {
             let doubt = proposal.wasPassedOn ? "this change may still be made: " : ""
             if hasDeparted(proposal.change) {
                 let reason =
-                    "a node with this id was a member, and has left: start it with an empty data-dir"
+                    "a node with this id has left the cluster: start it with an empty data-dir"
                 answer(proposal.id, .refused(proposal.id, reason: reason), into: &effects)
             } else if authority != nil {
                 guard proposal.target != raft.node else { continue }
@@ -322,7 +322,7 @@ extension ControlPlane {
                 guard now.monotonicNs - proposal.firstNs < Self.lifeNs else {
                     proposals[index].triesLeft = 0
                     let reason =
-                        doubt + "node \(leader) decides about the topology, and does not answer"
+                        doubt + "the Raft leader, node \(leader), is not responding"
                     answer(
                         proposal.id, .refused(proposal.id, reason: reason, isFinal: false),
                         into: &effects)
@@ -404,22 +404,22 @@ extension ControlPlane {
         let heard = raft.votersHeard(now: now)
         let count = raft.electorate.voters.count
         guard heard < raft.electorate.majority else {
-            return "the voters have no leader at the moment (\(heard) of \(count) can be "
+            return "there is no Raft leader at the moment (\(heard) of \(count) voters can be "
                 + "reached): try again"
         }
         return "no majority of the voters can be reached: \(heard) of \(count); "
-            + "the topology cannot change now, data is served as before"
+            + "the topology cannot change now, but data is still served"
     }
 }
 
 extension Raft.Decline {
     fileprivate var text: String {
         switch self {
-        case .notLeader: "the node that decides about the topology is another one now: try again"
-        case .tooMuchWaiting: "too many changes of the topology are waiting: try again later"
+        case .notLeader: "the Raft leader has changed: try again"
+        case .tooMuchWaiting: "too many topology changes are pending: try again later"
         case .tooLarge: "the topology would be too large"
         case .electorateChanging, .electorateTooFar, .learnerBehind:
-            "the voters are changing: try again"
+            "the set of Raft voters is changing: try again"
         }
     }
 }

@@ -155,7 +155,7 @@ extension ControlPlane {
             let nodes = recovery.waiting.map(\.description).joined(separator: ", ")
             return endRecovery(
                 refusing:
-                    "no answer from node \(nodes): every surviving member must be running, and "
+                    "no response from node \(nodes): every surviving member must be running, and "
                     + "every lost one must be named", into: &effects)
         }
         guard now.monotonicNs >= recovery.resendNs else { return }

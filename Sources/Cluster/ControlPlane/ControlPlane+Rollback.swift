@@ -7,9 +7,9 @@ internal import MartletMembership
 /// Such a node is its own majority, so its log may have entries that the cluster never agreed to.
 extension ControlPlane {
     private static let divergence =
-        "this directory was restored from the time when its node was the only member, and its "
-        + "topology has been changed since, so it cannot rejoin the other members. Export what "
-        + "was written to it at another address, then start it with an empty data-dir, 'join' "
+        "this data directory was restored from when its node was the only member, and its "
+        + "topology has diverged since, so it cannot rejoin the cluster. Run it at another "
+        + "address to export its writes, then start it with an empty data-dir, 'join' "
         + "and '--recover yes'"
 
     /// Whether the message is to be handled. A node without other members makes every topology

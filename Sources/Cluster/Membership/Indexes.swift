@@ -40,10 +40,10 @@ public struct Indexes: Hashable, Sendable {
 
     /// Why the index cannot be added; nil if it can.
     public func refusal(of definition: IndexDefinition) -> String? {
-        if all.count >= Self.countMax { return "a cluster has at most \(Self.countMax) indexes" }
+        if all.count >= Self.countMax { return "the limit is \(Self.countMax) indexes" }
         if lastID == .max - 1 { return "the cluster has run out of index numbers" }
         return all.reduce(definition.size) { $0 + $1.size } > Self.sizeMax
-            ? "the definitions of all indexes together take at most \(Self.sizeMax) bytes" : nil
+            ? "all index definitions together must not exceed \(Self.sizeMax) bytes" : nil
     }
 
     mutating func create(_ definition: IndexDefinition) throws(TopologyRefusal) {

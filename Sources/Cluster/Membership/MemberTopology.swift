@@ -63,8 +63,8 @@ public struct MemberTopology: Sendable {
         public var description: String {
             switch self {
             case .foreignCluster(let id): "received the topology of another cluster: \(id)"
-            case .sameEpoch(let epoch): "two topologies have the epoch \(epoch)"
-            case .otherRing(let epoch): "the partitions of epoch \(epoch) are not this cluster's"
+            case .sameEpoch(let epoch): "two different topologies have epoch \(epoch)"
+            case .otherRing(let epoch): "epoch \(epoch) has an incompatible partition count"
             }
         }
     }

@@ -11,6 +11,6 @@ extension [NodeNumber] {
     public var startOrForget: String {
         let numbers = map(\.description).joined(separator: " ")
         return "start \(count == 1 ? "it" : "them"), or run 'martletctl forget \(numbers)' if "
-            + "\(count == 1 ? "it is" : "they are") lost for good"
+            + "\(count == 1 ? "it is" : "they are") permanently lost"
     }
 }

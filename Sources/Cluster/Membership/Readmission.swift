@@ -51,7 +51,7 @@ public struct Readmission: Sendable {
         guard let candidate else {
             guard let silent else { return .new }
             let reason =
-                "'join' names this node, and node \(silent) does not answer: this may be that "
+                "'join' names this node, and node \(silent) does not respond: this may be that "
                 + "member at a new address"
             return refusal(reason, "\(silent)")
         }
@@ -64,13 +64,13 @@ public struct Readmission: Sendable {
         guard sole == 0 else {
             let reason =
                 "\(known), and had the only copy of keys in \(sole) partitions. Check that the "
-                + "right volume is mounted, or use 'restore': a recovery goes on without those keys"
+                + "right volume is mounted, or use 'restore': a recovery would lose those keys"
             return refusal(reason, "\(number)", mayPass: false)
         }
         guard let silent else { return .member(candidate) }
         let reason =
-            "\(known), but node \(silent) does not answer either, or is unverified: it may have "
-            + "lost data too, or be this node. Wait until node \(silent) is ready if it can be"
+            "\(known), but node \(silent) does not respond either, or is unverified: it may have "
+            + "lost data too, or be this node. If possible, wait until node \(silent) is ready"
         return refusal(reason, "\(number)")
     }
 

@@ -22,7 +22,7 @@ extension Topology {
         try require(.following, for: "following a Redis")
         guard (1...Self.followerSizeMax).contains(id.count), id.allSatisfy(Self.isAlphanumeric)
         else {
-            throw .following("a follower's ID has 1 to \(Self.followerSizeMax) letters and digits")
+            throw .following("a follower ID must be 1 to \(Self.followerSizeMax) letters or digits")
         }
         guard let follower, follower != id else { return }
         let name = String(decoding: follower, as: UTF8.self)

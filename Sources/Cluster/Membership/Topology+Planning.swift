@@ -101,7 +101,7 @@ extension Topology {
         n = aborted.formerN ?? n
         if let former = aborted.formerKeyspaces { keyspaces.restoreReplicas(of: former) }
         if let defect = keyspaces.defect(n: n) {
-            throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")
+            throw .shapeInvalid("change the keyspaces first: in one of them, \(defect)")
         }
         try aim(near: placement)
         try compareReturningRegions()

@@ -58,7 +58,7 @@ extension Topology {
         }
         try checkMembers(for: count)
         if let defect = keyspaces.defect(n: count) {
-            throw .shapeInvalid("change the keyspaces first: in one of them \(defect)")
+            throw .shapeInvalid("change the keyspaces first: in one of them, \(defect)")
         }
         n = count
     }

@@ -20,7 +20,7 @@ struct TopologyAudit {
             guard member.number.rawValue > previous else { return "members not ascending" }
             previous = member.number.rawValue
             if let defect = member.description.defect { return defect }
-            guard ids.insert(member.id).inserted else { return "an id twice" }
+            guard ids.insert(member.id).inserted else { return "duplicate member id" }
         }
         return topology.nextNumber.rawValue > previous ? nil : "next number"
     }
@@ -75,11 +75,11 @@ struct TopologyAudit {
             let isSound =
                 parties.count == count && parties.allSatisfy(row.contains)
                 && transfer.stage != .seeding
-            return isSound ? nil : "parties of a transfer"
+            return isSound ? nil : "source or target of a transfer"
         }
         guard transfer.outsider.map({ topology.member($0) != nil && !row.contains($0) }) ?? true,
             transfer.counterpart.map({ row.contains($0) }) ?? true, transfer.stage != .dropping
-        else { return "parties of a transfer" }
+        else { return "source or target of a transfer" }
         guard transfer.stage != .serving else { return nil }
         let next =
             row.count + (transfer.newcomer == nil ? 0 : 1) - (transfer.leaver == nil ? 0 : 1)

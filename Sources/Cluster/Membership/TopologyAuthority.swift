@@ -214,7 +214,7 @@ public struct TopologyAuthority: Sendable {
         let down = topology.activeMembers.filter { !$0.isWitness && absent.contains($0.number) }
         guard !down.isEmpty else { return }
         throw .keyspaceInvalid(
-            "a change of scope needs every member, but \(Self.list(down.map(\.number))) cannot be "
+            "a scope change needs every member, but \(Self.list(down.map(\.number))) cannot be "
                 + "reached")
     }
 
@@ -326,7 +326,7 @@ public struct TopologyAuthority: Sendable {
             return
         }
         guard queue.count < Self.proposalsMax else {
-            let reason = "\(Self.proposalsMax) changes of the topology are waiting: try again later"
+            let reason = "\(Self.proposalsMax) topology changes are pending: try again later"
             effects.append(.refuse(proposal.id, reason: reason, isFinal: false))
             return
         }
@@ -477,7 +477,7 @@ public struct TopologyAuthority: Sendable {
         if let defect = outcome.defect {
             work = .idle
             guard let proposal else { return }
-            return effects.append(.refuse(proposal.id, reason: "this would be wrong: \(defect)"))
+            return effects.append(.refuse(proposal.id, reason: "invalid topology: \(defect)"))
         }
         work = .committing(proposal, outcome: outcome)
         effects.append(.append(outcome))
@@ -551,7 +551,7 @@ public struct TopologyAuthority: Sendable {
             effects.append(.accept(proposal.id, topology))
         case .flushing(let proposal, _):
             effects.append(
-                .refuse(proposal.id, reason: "flushed, but nobody knows where yet: \(reason)"))
+                .refuse(proposal.id, reason: "flushed, but not confirmed by all: \(reason)"))
         }
         work = .idle
         for proposal in queue {
@@ -594,7 +594,7 @@ public struct TopologyAuthority: Sendable {
         case .preparing(let proposal, let preparation, _, let waiting, let deadline):
             guard now.monotonicNs >= deadline else { break }
             let reason =
-                "\(Self.list(waiting)) did not answer: a change that moves partitions needs "
+                "\(Self.list(waiting)) did not respond: a change that moves partitions needs "
                 + "all members"
                 + (proposal.change.forgotten.isEmpty ? "" : " except those being forgotten")
             // Of nodes that start together, the silent one may have joined a moment ago.
@@ -627,7 +627,7 @@ public struct TopologyAuthority: Sendable {
                 work = .idle
                 let reason =
                     "flushed, but \(Self.list(behind)) did not confirm it in time: "
-                    + "what is behind drops its data before it serves again"
+                    + "a node that missed the flush applies it before it serves again"
                 effects.append(.refuse(proposal.id, reason: reason))
             }
         }

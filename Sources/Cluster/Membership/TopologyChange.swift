@@ -163,7 +163,7 @@ public enum TopologyRefusal: Error, Hashable, Sendable, CustomStringConvertible 
         case .featureLevel(let reason), .following(let reason): reason
         case .usersInvalid(let defect), .indexesInvalid(let defect): defect
         case .clockWrong:
-            "the clock of the node that was asked is not the members', or the flush has come late: "
+            "the requesting node's clock differs from the cluster's, or the flush was delayed: "
                 + "try again"
         case .lastMemberCannotLeave: "the only member cannot leave: no node would store the data"
         case .tooManyMembers(let max): "the cluster has reached the limit of \(max) members"

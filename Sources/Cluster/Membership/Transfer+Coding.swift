@@ -25,7 +25,7 @@ extension Transfer {
         else { throw .invalid("transfer") }
         let newcomer = try Self.readParty(from: &reader)
         let leaver = try Self.readParty(from: &reader)
-        guard newcomer != leaver else { throw .invalid("a transfer to nobody else") }
+        guard newcomer != leaver else { throw .invalid("transfer source and target") }
         self.init(
             partition: PartitionID(rawValue: UInt16(partition)), newcomer: newcomer,
             leaver: leaver, stage: stage, since: try reader.readVarint(), kind: kind)

@@ -73,16 +73,16 @@ public struct UserRecords: Hashable, Sendable {
 
     /// The first limit that is exceeded, in words.
     public var defect: String? {
-        if all.count > Self.countMax { return "a cluster has at most \(Self.countMax) users" }
+        if all.count > Self.countMax { return "a cluster can have at most \(Self.countMax) users" }
         if all.contains(where: { $0.name.count > UserRecord.nameSizeMax }) {
-            return "a user name has at most \(UserRecord.nameSizeMax) bytes"
+            return "a user name must not exceed \(UserRecord.nameSizeMax) bytes"
         }
         if all.contains(where: { $0.definition.count > UserRecord.definitionSizeMax }) {
-            return "the rules of a user take at most \(UserRecord.definitionSizeMax) bytes"
+            return "a user's rules must not exceed \(UserRecord.definitionSizeMax) bytes"
         }
         let size = all.reduce(0) { $0 + $1.name.count + $1.definition.count }
         return size > Self.sizeMax
-            ? "the rules of all users together take at most \(Self.sizeMax) bytes" : nil
+            ? "the rules of all users together must not exceed \(Self.sizeMax) bytes" : nil
     }
 
     private func insertionIndex(of name: [UInt8]) -> Int {

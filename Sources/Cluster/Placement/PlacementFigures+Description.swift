@@ -3,7 +3,7 @@ extension PlacementFigures {
     public func describe() -> String {
         var rows = [
             [
-                "node", "zone", "weight", "vnodes", "asked", "first", "asked", "moves", "peers",
+                "node", "zone", "weight", "vnodes", "ideal", "first", "ideal", "moves", "peers",
                 "peer max",
             ]
         ]
@@ -20,10 +20,10 @@ extension PlacementFigures {
         lines.append("")
         lines.append("partitions \(partitions), replicas \(replicas), nodes \(nodes.count)")
         lines.append(
-            "greatest deviation: vnodes \(Self.decimal(vnodeDeviationMax, digits: 2)), "
-                + "first places \(Self.decimal(firstPlaceDeviationMax, digits: 2))")
-        lines.append("partitions that violate zones: \(zoneViolations)")
-        if let moves, let movesMin { lines.append("moves: \(moves), at least \(movesMin)") }
+            "maximum deviation: vnodes \(Self.decimal(vnodeDeviationMax, digits: 2)), "
+                + "first replicas \(Self.decimal(firstPlaceDeviationMax, digits: 2))")
+        lines.append("zone violations: \(zoneViolations)")
+        if let moves, let movesMin { lines.append("moves: \(moves), minimum \(movesMin)") }
         return lines.joined(separator: "\n") + "\n"
     }
 

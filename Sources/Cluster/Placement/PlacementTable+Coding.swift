@@ -78,7 +78,7 @@ extension PlacementTable {
                 throw .invalid("node index")
             }
             guard !nodes[start...].contains(members[index]) else {
-                throw .invalid("a node twice in one partition")
+                throw .invalid("duplicate node in a partition")
             }
             nodes.append(members[index])
         }

@@ -45,7 +45,7 @@ extension PlacementTable {
         invariant(1...replicasMax ~= n, "no table has \(n) replicas")
         invariant(
             members.contains { $0.weight > 0 } && Set(members.map(\.node)).count == members.count,
-            "members that nothing can be dealt out to")
+            "members must be distinct, and one must have a positive weight")
         let problem = PlacementProblem(
             partitioning: partitioning, n: n, members: members, previous: previous)
         let owned = problem.ownership

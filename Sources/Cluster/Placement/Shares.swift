@@ -25,7 +25,7 @@ struct Shares: Equatable, Sendable {
     init(partitionCount: Int, n: Int, weights: [Int], zones: [Int]) {
         invariant(
             n >= 1 && !weights.isEmpty && weights.allSatisfy { $0 > 0 },
-            "nobody to deal vnodes out to")
+            "n and all weights must be positive")
         let zoneSizes = Self.sizes(zones)
         let replicaCount = min(n, weights.count)
         let bounds = Self.evenBounds(replicaCount: replicaCount, zoneSizes: zoneSizes)

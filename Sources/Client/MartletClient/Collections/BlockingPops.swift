@@ -83,7 +83,7 @@ extension Martlet {
     func block(_ words: Arguments, on key: Key?, _ wait: Duration?) async throws -> Response {
         guard let key, tokens == nil else {
             throw ClientError(
-                .misuse, "a blocking command needs a key and takes no token", .notDone)
+                .misuse, "a blocking command needs a key and no idempotency token", .notDone)
         }
         var command = Command(words.map(\.storedBytes), options: options, key: key.bytes)
         command.lease = Lease(.only)

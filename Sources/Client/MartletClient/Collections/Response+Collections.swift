@@ -10,7 +10,7 @@ extension Response {
     }
 
     func status() throws {
-        guard text == "OK" else { throw ClientError.unexpected("no status") }
+        guard text == "OK" else { throw ClientError.unexpected("not OK") }
     }
 
     /// A double, or its decimal text.
@@ -23,14 +23,14 @@ extension Response {
     }
 
     func list<Value>(_ decode: (Response) throws -> Value) throws -> [Value] {
-        guard let items else { throw ClientError.unexpected("no array") }
+        guard let items else { throw ClientError.unexpected("not an array") }
         return try items.map(decode)
     }
 
     /// The items of an array that must have exactly `count`.
     func parts(_ count: Int) throws -> [Response] {
         guard let items, items.count == count else {
-            throw ClientError.unexpected("no array of \(count) items")
+            throw ClientError.unexpected("not an array of \(count) items")
         }
         return items
     }
@@ -71,7 +71,7 @@ extension Response {
         } else {
             flat = try list { $0 }
         }
-        guard flat.count.isMultiple(of: 2) else { throw ClientError.unexpected("half a pair") }
+        guard flat.count.isMultiple(of: 2) else { throw ClientError.unexpected("odd item count") }
         return try stride(from: 0, to: flat.count, by: 2).map { try decode(flat[$0], flat[$0 + 1]) }
     }
 }

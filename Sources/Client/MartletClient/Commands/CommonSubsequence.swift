@@ -36,12 +36,12 @@ extension Martlet {
         let words: [any StoredValue] = ["LCS", left, right, "IDX", "MINMATCHLEN", sizeMin]
         let reply = try await read(words, on: left)
         guard case .map(let fields) = reply, fields.count == 4 else {
-            throw reply.unexpected("no map")
+            throw reply.unexpected("not a map of two fields")
         }
         var parts: [CommonSubsequence.Part] = []
         for match in try fields[1].items() {
             let places = try match.items()
-            guard places.count >= 2 else { throw reply.unexpected("a part without places") }
+            guard places.count >= 2 else { throw reply.unexpected("a match without ranges") }
             parts.append(.init(left: try places[0].range(), right: try places[1].range()))
         }
         return CommonSubsequence(parts: parts, count: try fields[3].integer())
@@ -52,9 +52,9 @@ extension MartletRESP.Reply {
     /// Reads `[first, last]`.
     fileprivate func range() throws(ClientError) -> Range<Int> {
         let bounds = try items()
-        guard bounds.count == 2 else { throw unexpected("no range") }
+        guard bounds.count == 2 else { throw unexpected("bad range") }
         let (first, last) = (try bounds[0].integer(), try bounds[1].integer())
-        guard 0 <= first, first <= last, last < .max else { throw unexpected("no range") }
+        guard 0 <= first, first <= last, last < .max else { throw unexpected("bad range") }
         return first..<last + 1
     }
 }

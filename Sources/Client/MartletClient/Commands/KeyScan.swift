@@ -27,7 +27,7 @@ public struct KeyScan: AsyncSequence, Sendable {
             while page.isEmpty, let cursor {
                 let reply = try await client.readAllKeys(["SCAN", cursor] + options)
                 let parts = try reply.items()
-                guard parts.count == 2 else { throw reply.unexpected("no page") }
+                guard parts.count == 2 else { throw reply.unexpected("not a SCAN page") }
                 let next = try parts[0].existingValue(Key.self)
                 page = try parts[1].values(Key.self).compactMap(\.self)[...]
                 self.cursor = next == "0" ? nil : next

@@ -28,7 +28,7 @@ extension Martlet {
             isRead: true)
         let reply = try await carrier.carry(both, within: timeout)
         let replies = try reply.items()
-        guard replies.count == 2 else { throw reply.unexpected("not two replies") }
+        guard replies.count == 2 else { throw reply.unexpected("wrong number of replies") }
         for case .error(let text) in replies { throw ClientError(node: text, isRead: true) }
         guard Response(replies[0])["cluster-enabled"]?.text == "no" else {
             throw ClientError(

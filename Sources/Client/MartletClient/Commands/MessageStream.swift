@@ -12,7 +12,7 @@ public struct PublishedMessage: Sendable, Hashable {
 
     fileprivate init(_ push: MartletRESP.Reply) throws(ClientError) {
         guard case .push(let words) = push, 3...4 ~= words.count else {
-            throw .unexpected("no message")
+            throw .unexpected("not a pub/sub message")
         }
         pattern = words.count == 4 ? try words[1].existingValue(Key.self) : nil
         channel = try words[words.count - 2].existingValue(Key.self)

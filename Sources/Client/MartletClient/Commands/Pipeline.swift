@@ -215,7 +215,7 @@ extension Martlet {
     /// is not repeated then.
     public func execute(_ pipeline: Pipeline) async throws -> [Response] {
         guard tokens == nil || pipeline.isRead else {
-            throw ClientError(.misuse, "the writes of a pipeline take no tokens", .notDone)
+            throw ClientError(.misuse, "a pipeline cannot use idempotency tokens", .notDone)
         }
         guard pipeline.count > 0 else { return [] }
         guard let slots = carrier.slots, !slots.isEverywhere, pipeline.isDivisible else {

@@ -223,7 +223,7 @@ extension Martlet {
         do {
             return try Session(self, consistency, token)
         } catch {
-            throw ClientError(.misuse, "this is not the token of a session: \(error)", .notDone)
+            throw ClientError(.misuse, "invalid session token: \(error)", .notDone)
         }
     }
 }

@@ -96,7 +96,7 @@ struct Transaction {
         _ commands: Pipeline, _ lease: Lease, within timeout: Duration
     ) async throws(ClientError) -> [Response] {
         guard client.tokens == nil || commands.isRead else {
-            throw ClientError(.misuse, "the writes of a transaction take no tokens", .notDone)
+            throw ClientError(.misuse, "a transaction cannot use idempotency tokens", .notDone)
         }
         var command = commands.transaction
         command.lease = lease
@@ -116,7 +116,7 @@ struct Transaction {
         }
         let responses = try result.items().map { Response($0, isRead: commands.isRead) }
         guard responses.count == commands.count else {
-            throw .unexpected("\(responses.count) results of \(commands.count) commands")
+            throw .unexpected("\(responses.count) results for \(commands.count) commands")
         }
         if let failure = commands.failure(in: responses), failure.isRetryable { throw failure }
         return responses
@@ -163,7 +163,7 @@ private struct WatchReader: Carrier {
         guard command.isRead, !["WATCH", "EXEC"].contains(command.name) else {
             throw ClientError(
                 .misuse,
-                "the reader of a watch cannot send \(command.name): add writes to the transaction",
+                "cannot send \(command.name) inside watch: add writes to the transaction",
                 .notDone)
         }
         var command = command

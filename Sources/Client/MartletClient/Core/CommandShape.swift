@@ -112,7 +112,7 @@ enum CommandShape {
 
     static func checkShareable(_ words: [[UInt8]]) throws(ClientError) {
         guard let name = words.first, !name.isEmpty else {
-            throw ClientError(.misuse, "there is no command", .notDone)
+            throw ClientError(.misuse, "the command is empty", .notDone)
         }
         let isStreamRead = Keyword(name) == "xread" || Keyword(name) == "xreadgroup"
         let awaitsChanges =
@@ -123,7 +123,7 @@ enum CommandShape {
         else {
             let shown = String(decoding: name, as: UTF8.self)
             throw ClientError(
-                .misuse, "\(shown) would block a connection that others use: call its function",
+                .misuse, "\(shown) would block a shared connection: use its dedicated method",
                 .notDone)
         }
         let modes: [Keyword] = ["reply", "tracking", "caching"]
@@ -132,7 +132,7 @@ enum CommandShape {
         guard !isClientMode, !unshareable.contains(Keyword(name)) else {
             let shown = String(decoding: name, as: UTF8.self)
             throw ClientError(
-                .misuse, "\(shown) would change a connection that others use, too", .notDone)
+                .misuse, "\(shown) would change the state of a shared connection", .notDone)
         }
     }
 }

@@ -178,7 +178,7 @@ struct Link: Sendable {
         while true {
             switch parser.next() {
             case .needMore:
-                guard partSize <= Self.replySizeMax else { throw Self.failure("endless reply") }
+                guard partSize <= Self.replySizeMax else { throw Self.failure("reply too large") }
                 return
             case .failed(let reason): throw Self.failure(reason)
             case .reply(.push(let words)) where words.first == .bulk("draining"):
@@ -190,7 +190,7 @@ struct Link: Sendable {
                 if Self.messageKinds.contains(words.first ?? .null) { try keep(.push(words)) }
             case .reply(.error(let text)) where isReady && text.hasPrefix("ERR Protocol error:"):
                 reject(text, into: &replies)
-                throw ClientError(.disconnected, "the node has rejected a request", .unknown)
+                throw ClientError(.disconnected, "the node rejected a request", .unknown)
             case .reply(var reply):
                 if let count = expectations.first?.pipelined {
                     if gathered.isEmpty { gathered.reserveCapacity(count) }
@@ -200,7 +200,7 @@ struct Link: Sendable {
                 }
                 partSize = 0
                 guard let next = expectations.popFirst() else {
-                    throw Self.failure("reply to nothing")
+                    throw Self.failure("reply without a request")
                 }
                 unansweredSize -= next.size
                 latency.measure(nowNs - min(nowNs, next.sentNs), nowNs: nowNs)
@@ -217,7 +217,7 @@ struct Link: Sendable {
 
     private mutating func keep(_ message: MartletRESP.Reply) throws(ClientError) {
         guard messagesSize <= Self.messagesSizeMax else {
-            throw ClientError(.disconnected, "too many messages are unread", .unknown)
+            throw ClientError(.disconnected, "too many unread pub/sub messages", .unknown)
         }
         messages.append(message)
         messagesSize += message.memorySize
@@ -290,6 +290,6 @@ struct Link: Sendable {
     }
 
     private static func failure(_ reason: String) -> ClientError {
-        ClientError(.disconnected, "what the node sends cannot be understood: \(reason)", .unknown)
+        ClientError(.disconnected, "protocol error in the node's reply: \(reason)", .unknown)
     }
 }

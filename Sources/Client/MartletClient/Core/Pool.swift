@@ -200,7 +200,7 @@ struct Pool: Sendable {
             if case .resting = links[index].state {
                 dial(index, &scope)
             } else {
-                let error = ClientError(.disconnected, "no answer", .unknown)
+                let error = ClientError(.disconnected, "the node did not respond", .unknown)
                 losses.append(lose(index, error, &scope))
             }
         }

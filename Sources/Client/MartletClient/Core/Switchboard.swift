@@ -126,7 +126,7 @@ struct Switchboard: Sendable {
         case .called(let id, let command, let deadlineNs): begin(id, command, deadlineNs)
         case .cancelled(let id):
             if let call = calls[id] {
-                answer(id, .failure(error(.cancelled, "nobody awaits the answer any more", call)))
+                answer(id, .failure(error(.cancelled, "the call was cancelled", call)))
             }
         case .released(let lease):
             if let loss = pool.release(lease, unwatching: true, &scope) { noteLoss(loss) }
@@ -158,7 +158,7 @@ struct Switchboard: Sendable {
     private mutating func begin(_ id: CallID, _ command: Command, _ deadlineNs: UInt64) {
         guard !isClosed else { return refuse(id) }
         guard calls.count < settings.callsMax else {
-            let message = "\(calls.count) calls are under way already"
+            let message = "\(calls.count) calls are already in flight (see callsMax)"
             let error = ClientError(.busy, message, .notDone, isRetryable: true)
             return scope.effects.append(.answer(id, .failure(error)))
         }
@@ -247,8 +247,8 @@ struct Switchboard: Sendable {
             guard let place = pool.place(of: lease.id) else {
                 let message =
                     lease.isLongLived
-                    ? "the connection of the subscription was lost, or too much was unread"
-                    : "the connection of the watch was lost, or the watch has ended"
+                    ? "the subscription lost its connection, or had too many unread messages"
+                    : "the watch lost its connection, or has ended"
                 answer(id, .failure(error(.disconnected, message, call)))
                 continue
             }
@@ -455,8 +455,8 @@ struct Switchboard: Sendable {
         let ms = (call.deadlineNs - call.startedNs) / 1_000_000
         let lane = call.command.lease == nil ? pool.lane(of: call.command) : .main
         let reason = call.trouble ?? (pool.hasReady(in: lane) ? nil : trouble)
-        let suffix = reason.map { "; the last trouble was: \($0)" } ?? ""
-        return error(.timedOut, "no answer within \(ms) ms\(suffix)", call)
+        let suffix = reason.map { "; last error: \($0)" } ?? ""
+        return error(.timedOut, "no response within \(ms) ms\(suffix)", call)
     }
 
     /// Forgets what is left of calls that are over, once that is most of what there is.

@@ -84,7 +84,7 @@ final class Socket {
         flush()
         let count = unsafe recv(descriptor, &chunk, chunk.count, 0)
         if count > 0 { return receive(Array(chunk[..<count])) }
-        if count == 0 { return .lost("the node has closed the connection") }
+        if count == 0 { return .lost("the node closed the connection") }
         return Self.isPassing(errno) ? .none : .lost(Problem().description)
     }
 

@@ -14,7 +14,7 @@ public enum StreamDeletion: Int, Sendable {
 
     fileprivate init(_ response: Response) throws {
         guard let known = Self(rawValue: try response.integer()) else {
-            throw ClientError.unexpected("an unknown result of a deletion")
+            throw ClientError.unexpected("an unknown deletion result")
         }
         self = known
     }

@@ -9,12 +9,12 @@ extension MartletRESP.Reply {
         case .null, .nullArray: return nil
         case .bulk(let bytes):
             guard let value = Value(storedBytes: bytes) else {
-                throw unexpected("\(bytes.count) bytes that are no \(Value.self)")
+                throw unexpected("\(bytes.count) bytes that are not a valid \(Value.self)")
             }
             return value
         case .simple, .error, .integer, .array, .map, .set, .push, .double, .boolean, .bigNumber,
             .verbatim, .pairs, .keyed, .decimal, .versioned:
-            throw unexpected("no value")
+            throw unexpected("not a string")
         }
     }
 
@@ -30,7 +30,7 @@ extension MartletRESP.Reply {
     }
 
     func integer() throws(ClientError) -> Int {
-        guard case .integer(let value) = self else { throw unexpected("no integer") }
+        guard case .integer(let value) = self else { throw unexpected("not an integer") }
         return Int(value)
     }
 
@@ -43,12 +43,12 @@ extension MartletRESP.Reply {
 
     /// The word of a status such as `OK`.
     func status() throws(ClientError) -> String {
-        guard case .simple(let text) = self else { throw unexpected("no status") }
+        guard case .simple(let text) = self else { throw unexpected("not a status reply") }
         return text
     }
 
     func items() throws(ClientError) -> [MartletRESP.Reply] {
-        guard case .array(let items) = self else { throw unexpected("no array") }
+        guard case .array(let items) = self else { throw unexpected("not an array") }
         return items
     }
 
@@ -58,6 +58,6 @@ extension MartletRESP.Reply {
 extension ClientError {
     /// - Parameter found: what came instead, never the value itself: errors end up in logs.
     static func unexpected(_ found: String) -> ClientError {
-        ClientError(.unexpectedReply, "the node has answered with \(found)", .done)
+        ClientError(.unexpectedReply, "unexpected reply from the node: \(found)", .done)
     }
 }

@@ -3,9 +3,9 @@
 extension Response {
     func value<Value: StoredValue>(_ type: Value.Type) throws(ClientError) -> Value? {
         guard self != .null else { return nil }
-        guard case .bytes(let bytes) = self else { throw .unexpected("no value") }
+        guard case .bytes(let bytes) = self else { throw .unexpected("not a string") }
         guard let value = Value(storedBytes: bytes) else {
-            throw .unexpected("\(bytes.count) bytes that are no \(Value.self)")
+            throw .unexpected("\(bytes.count) bytes that are not a valid \(Value.self)")
         }
         return value
     }
@@ -16,7 +16,7 @@ extension Response {
     }
 
     func integer() throws(ClientError) -> Int {
-        guard case .integer(let value) = self else { throw .unexpected("no integer") }
+        guard case .integer(let value) = self else { throw .unexpected("not an integer") }
         return Int(value)
     }
 }

@@ -24,9 +24,9 @@ public enum ClockJudgement: Sendable, Equatable {
     public var defect: String? {
         switch self {
         case .sound: nil
-        case .unknown: "this node has not heard yet what time the members have"
-        case .ahead(let ms): "this node's clock is \(Self.span(ms)) ahead of the members'"
-        case .behind(let ms): "this node's clock is \(Self.span(ms)) behind the members'"
+        case .unknown: "this node has not yet compared its clock with the other members"
+        case .ahead(let ms): "this node's clock is \(Self.span(ms)) ahead of the cluster's"
+        case .behind(let ms): "this node's clock is \(Self.span(ms)) behind the cluster's"
         }
     }
 

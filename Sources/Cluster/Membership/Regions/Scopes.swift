@@ -110,7 +110,7 @@ extension Topology {
     /// - Parameter former: the scopes that reads use, unless a change is running.
     mutating func restartScopeChange(from former: Scopes) throws(TopologyRefusal) {
         guard regions.scopeChange?.stage != .switching else {
-            throw .keyspaceInvalid("a change of scope is about to end: try again")
+            throw .keyspaceInvalid("a scope change is still finishing: try again")
         }
         regions.scopeChange = ScopeChange(
             stage: .widening, since: epoch + 1, former: regions.scopeChange?.former ?? former)

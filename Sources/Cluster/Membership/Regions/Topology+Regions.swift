@@ -74,7 +74,7 @@ extension Topology {
         }
         try requireNoPlan()
         guard let number = Region.numbers.first(where: { !regions.all.map(\.number).contains($0) })
-        else { throw .shapeInvalid("a cluster has at most \(Region.numbers.count) regions") }
+        else { throw .shapeInvalid("the limit is \(Region.numbers.count) regions") }
         regions.all.append(Region(number: number, name: name, state: .joining))
         regions.defaultScope = defaultScope ?? regions.defaultScope
     }
