@@ -77,7 +77,7 @@ struct BenchmarkRun {
             if status.isStopRequested { throw .failed("interrupted") }
             usleep(Self.pollUs)
         }
-        throw .failed("\(options.servers[0]): no answer to CLUSTER SLOTS")
+        throw .failed("\(options.servers[0]): no response to CLUSTER SLOTS")
     }
 
     private mutating func connect(slots: SlotMap?) throws(Failure) {

@@ -84,7 +84,7 @@ struct OrderedWrites {
                 delayed.keys.formUnion(write.keys)
                 delayed.error = error
             } else if let earlier = delayed.error, !delayed.keys.isDisjoint(with: write.keys) {
-                throw Failure.failed("\(earlier), and a later command on the key has overtaken it")
+                throw Failure.failed("\(earlier), and a later command on the key ran before it")
             } else if let error {
                 guard error.outcome == .notDone, Self.rejectionCodes.contains(error.code.rawValue)
                 else { throw Failure.failed(error.localizedDescription) }

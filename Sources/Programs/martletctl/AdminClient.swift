@@ -47,7 +47,7 @@ struct AdminClient {
         } catch {
             guard !error.isAboutTLS else { throw .failed("TLS with \(address) failed: \(error)") }
             throw .failed(
-                "no answer from \(address): \(error) "
+                "no response from \(address): \(error) "
                     + "(is martlet running? use --admin HOST:PORT)")
         }
         switch response.status {
@@ -64,7 +64,7 @@ struct AdminClient {
         default:
             // Every refusal has its reason in it.
             let reason = (try? JSON(parsing: response.body))?["error"]?.string
-            throw .failed(reason ?? "\(address) answered with HTTP status \(response.status)")
+            throw .failed(reason ?? "\(address) responded with HTTP status \(response.status)")
         }
     }
 

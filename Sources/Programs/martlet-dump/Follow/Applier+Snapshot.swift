@@ -57,7 +57,7 @@ extension Applier {
         guard omissions.isPartial else { return }
         let lines = omissions.lines.map { "  " + $0.dropFirst("Skipped ".count) }
         throw Failure.failed(
-            "stopped before copying \(feed.shard.primary), which has what will not carry over:\n"
+            "stopped before copying \(feed.shard.primary), whose data cannot all be migrated:\n"
                 + lines.joined(separator: "\n")
                 + "\nRun 'follow' again with --exclude to leave those keys out, or change them on "
                 + "the source and use --resync")

@@ -50,7 +50,7 @@ extension Applier {
     /// Returns the command's keys.
     func markStale(keysOf command: AOFCommand, because reason: String?) throws -> [SourceKey] {
         let names = try command.knownKeys ?? askForKeys(of: command)
-        let cause = reason ?? "\(command.name.uppercased().printable) on a key that is copied"
+        let cause = reason ?? "\(command.name.uppercased().printable) on a key being copied"
         guard !names.isEmpty else { throw SnapshotNeeded(reason: cause) }
         let keys = Set(command.locate(names.filter(selection.includes))).sorted()
         let all = Set(feed.shard.staleKeys + keys).sorted()
@@ -97,7 +97,7 @@ extension Applier {
                 for reading in readings {
                     guard let info = reading.info, info.replicationID == copier?.replicationID,
                         info.offset >= max(endOffset, position.offset)
-                    else { throw reader.connection.outage("it does not continue the stream") }
+                    else { throw reader.connection.outage("its replication ID or offset changed") }
                     try await writer.copy(reading, in: database) {
                         Batch.Step(
                             $0, in: database, then: position, endOffset: endOffset,

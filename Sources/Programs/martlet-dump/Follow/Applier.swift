@@ -54,7 +54,7 @@ final class Applier {
             } catch let cause as SnapshotNeeded {
                 snapshotCount += 1
                 guard snapshotCount <= snapshotsMax else {
-                    throw stop(cause.reason + ", again and again", key: nil, in: 0)
+                    throw stop(cause.reason + ", repeatedly", key: nil, in: 0)
                 }
                 Follower.say(
                     "\(feed.shard.primary): \(cause.reason), so its keys are copied again.")
@@ -94,7 +94,7 @@ final class Applier {
         let subject = key.map { ", key \($0.quoted) in database \(database)" } ?? ""
         return .failed(
             "stopped: \(reason)\(subject). Nothing after it was applied. Run 'follow' again with "
-                + "\(advice)--resync to copy the source anew")
+                + "\(advice)--resync to copy the source again")
     }
 
     private func apply() async throws {

@@ -70,7 +70,7 @@ struct Comparison {
             outcome.undecided += differences.map(\.key).filter(unsure.contains)
             guard try spool.applied(of: number).covers(0, of: primary.shard.generation) else {
                 throw Failure.failed(
-                    "the follower has copied \(primary.shard.primary) again meanwhile")
+                    "the follower resynchronized \(primary.shard.primary) in the meantime")
             }
         }
         try spool.release(number)

@@ -55,7 +55,7 @@ final class Cutover {
         guard !record.isUndone else {
             throw Failure.failed(
                 "the cut-over was undone, and the cluster lacks the source's writes since then: to "
-                    + "move again, empty the cluster and use a new spool")
+                    + "migrate again, empty the cluster and use a new spool")
         }
         let target = try await Target(migration.options, migration.state)
         var pauseMs: UInt64?
@@ -69,8 +69,8 @@ final class Cutover {
         // A source that no longer answers has been stopped.
         if let written = try? writtenPrimary() {
             throw Failure.failed(
-                "the cluster accepts writes, but \(written) was written while it opened, and the "
-                    + "cluster lacks that: stop the source's writers. 'verify' names the keys")
+                "the cluster accepts writes, but \(written) took writes during the cut-over that "
+                    + "the cluster lacks: stop the source's writers. 'verify' lists the keys")
         }
         let pause = pauseMs.map { " Writes were paused for \($0) ms." } ?? ""
         say("Done: the cluster accepts writes.\(pause) Point the clients at it.")
@@ -146,7 +146,7 @@ final class Cutover {
         // A comparison takes long, and giving up would not restart the stopped writers.
         if fences || !scans || migration.options.has("--pause-max") {
             migration.deadline = (
-                startNs + pauseNsMax, .failed("the pause has become too long (see --pause-max)")
+                startNs + pauseNsMax, .failed("the write pause took too long (see --pause-max)")
             )
         }
         for (server, settings) in zip(servers, changes) {
@@ -184,7 +184,7 @@ final class Cutover {
             }
             guard sealed.covers(scans ? 0 : end.offset, of: primary.shard.generation) else {
                 throw Failure.failed(
-                    "the follower has copied \(primary.shard.primary) again meanwhile")
+                    "the follower resynchronized \(primary.shard.primary) in the meantime")
             }
         }
     }
@@ -232,7 +232,7 @@ final class Cutover {
 
     private static func stillWritten(_ address: SocketAddress) -> Failure {
         .failed(
-            "\(address) is still being written: stop all its writers, also idle job workers, and "
+            "\(address) is still receiving writes: stop all writers, including idle workers, and "
                 + "run 'cutover' again")
     }
 
@@ -333,7 +333,7 @@ final class Cutover {
     private func confirmFence(since ends: [SourceInfo]?) throws {
         if let written = try writtenPrimary() {
             throw ends == nil
-                ? Failure.failed("\(written) has been written since: run 'cutover' with --undo")
+                ? Failure.failed("\(written) has taken writes since: run 'cutover' with --undo")
                 : Self.stillWritten(written)
         }
         var isSame = true
@@ -407,7 +407,7 @@ final class Cutover {
             try FileSystem.removeFile(spool.path(CutoverRecord.fileName))
         } catch {
             throw Failure.failed(
-                "\(cause.text). Undoing the cut-over has failed too (\(error.text)): run 'cutover' "
+                "\(cause.text). Undoing the cut-over also failed (\(error.text)): run 'cutover' "
                     + "with --undo")
         }
         throw Failure.failed("\(cause.text). The cut-over was undone: the source accepts writes")

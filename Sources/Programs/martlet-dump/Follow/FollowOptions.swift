@@ -33,7 +33,7 @@ struct FollowOptions: Sendable {
                                 repeatable
           --pause-max SECONDS   cutover: undo it if writes are refused for longer (default 10)
           --no-fence            cutover: change nothing on the source, whose writers have stopped;
-                                it fails if the source is written
+                                it fails if the source receives a write
           --undo                cutover: only restore the settings of the source
           --source-cacert FILE, --source-cert FILE, --source-key FILE, --source-sni NAME,
           --source-insecure     like the TLS options above, for a rediss:// source

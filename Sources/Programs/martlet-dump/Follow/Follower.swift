@@ -70,7 +70,7 @@ final class Follower: Sendable {
         // Files with names like its own would be removed.
         let foreign = try FileSystem.names(in: spool.directory).first { $0.first?.isNumber == true }
         if stored == nil, let foreign {
-            throw Failure.failed("\(spool.directory) is not a spool, and has a file \(foreign)")
+            throw Failure.failed("\(spool.directory) is not a spool: it contains \(foreign)")
         }
         state = SharedState(stored ?? SpoolState(), in: spool)
         self.options = options.completed(by: stored?.options ?? [:])
@@ -101,7 +101,7 @@ final class Follower: Sendable {
         while true {
             try await adopt(shards, target)
             guard try await follow(target) == .resharded else { return }
-            Self.say("The slot map has changed. Once it is steady, the changed shards are copied.")
+            Self.say("The slot map has changed. Once it is stable, the changed shards are copied.")
             shards = try await steadyShards()
         }
     }
@@ -112,7 +112,7 @@ final class Follower: Sendable {
     {
         let hasBegun = known.contains { $0.generation > 0 }
         guard !hasBegun || state.current.scans || !options.has("--scan") else {
-            throw Failure.failed("the spool follows as a replica: use --scan with --resync")
+            throw Failure.failed("the spool was started with PSYNC: --scan needs --resync")
         }
         while true {
             do {
@@ -195,7 +195,7 @@ final class Follower: Sendable {
                 advice = "Nothing was copied, and the cluster accepts writes again"
             }
         } catch {
-            Self.say("The cluster was not opened to writers: \(error.text).")
+            Self.say("Could not make the cluster writable again: \(error.text).")
         }
         return Failure.failed("\(error.text). \(advice)")
     }

@@ -124,7 +124,7 @@ final class Migration {
         try await wait(pollMs: 2, needsFollower: true) {
             guard let shard = try spool.loadState()?.shards.first(where: { $0.number == number }),
                 shard.replicationID == info.replicationID
-            else { return ("the follower does not follow \(address) any more", "") }
+            else { return ("the follower no longer follows \(address)", "") }
             let applied = try spool.applied(of: number)
             guard !applied.covers(info.offset, of: shard.generation) else { return nil }
             return ("the follower lags behind \(address)", "\(applied.nonce)")

@@ -117,14 +117,14 @@ struct Preflight {
         do {
             _ = try await target.checkpoint(of: 0)
         } catch let error as ClientError where !error.isNotFollower {
-            limitFindings.append("anything: the cluster refuses DAPPLY (\(error))")
+            limitFindings.append("all keys: the cluster refuses DAPPLY (\(error))")
         } catch is ClientError {
             // The user may run it, and is not the follower yet.
         }
         do {
             if try await target.follower() == nil { try await target.requireEmpty(isExact: false) }
         } catch Failure.failed(let reason) {
-            limitFindings.append("anything: \(reason)")
+            limitFindings.append("all keys: \(reason)")
         }
     }
 
@@ -166,13 +166,13 @@ struct Preflight {
         let endNs = SystemClock.monotonicNs() + Self.listeningNs
         while SystemClock.monotonicNs() < endNs {
             guard try subscription.receiveAny(withinMs: 100) == nil else {
-                return notes.append("The keyspace notifications of \(address) arrive.")
+                return notes.append("The keyspace notifications of \(address) are arriving.")
             }
         }
         let isWritten = try connection.info("everything").writeMark.hasWrites(since: before)
         notes.append(
             isWritten == true
-                ? "\(address) is written, but sends no keyspace notifications. " + advice
+                ? "\(address) receives writes, but sends no keyspace notifications. " + advice
                 : "\(address) is idle, so it is unknown whether it sends keyspace notifications.")
     }
 

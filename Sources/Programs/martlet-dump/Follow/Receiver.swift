@@ -43,7 +43,7 @@ final class Receiver {
                 SystemClock.sleep(ms: Self.retryMs)
             } catch let error as ReplicationError {
                 throw Failure.failed(
-                    "\(feed.shard.primary) does not replicate like a Redis: \(error)")
+                    "\(feed.shard.primary) sent an invalid replication stream: \(error)")
             }
         }
     }
@@ -114,7 +114,7 @@ final class Receiver {
         case .continued(let id):
             guard feed.shard.hasSnapshot else {
                 throw Failure.failed(
-                    "\(connection.address) has continued a stream that never began")
+                    "\(connection.address) replied +CONTINUE before any full resynchronization")
             }
             if let id { try feed.state.update(shard: feed.number) { $0.replicationID = id } }
             isStreaming = true

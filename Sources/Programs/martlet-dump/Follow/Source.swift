@@ -103,7 +103,7 @@ struct Source: Sendable {
             return nil
         } catch {
             throw Failure.failed(
-                "\(server) may have become a primary, and cannot be asked (\(error)): make sure "
+                "\(server) may have become a primary, and cannot be queried (\(error)): make sure "
                     + "that no client writes to it, and add '--assume-stopped \(server)'")
         }
     }

@@ -89,7 +89,7 @@ final class SourceConnection {
         switch parser.next() {
         case .reply(let reply): return reply
         case .needMore: return nil
-        case .failed: throw Failure.failed("\(address) does not reply like a Redis")
+        case .failed: throw Failure.failed("\(address) sent an invalid RESP reply")
         }
     }
 
@@ -184,7 +184,7 @@ final class SourceConnection {
             try select(database)
             let parts = try call("SCAN", cursor, "COUNT", count).elements
             guard parts.count == 2, let next = parts[0].bulkBytes else {
-                throw Failure.failed("\(address) does not reply to SCAN like a Redis")
+                throw Failure.failed("\(address) sent an invalid reply to SCAN")
             }
             let names = parts[1].elements.compactMap(\.bulkBytes)
             count = try budget().nameCount(after: count, size: names.reduce(0) { $0 + $1.count })

@@ -24,7 +24,7 @@ struct Spool: Sendable {
     func path(_ name: String) -> String { "\(directory)/\(name)" }
 
     func damage(_ reason: String) -> Failure {
-        .failed("the spool \(directory) is damaged (\(reason)): run 'follow' with --resync")
+        .failed("the spool \(directory) is corrupt (\(reason)): run 'follow' with --resync")
     }
 
     // MARK: Locks
@@ -59,7 +59,7 @@ struct Spool: Sendable {
     func load<Record>(_ name: String, _ decode: (JSON) -> Record?) throws -> Record? {
         guard let bytes = try read(name) else { return nil }
         guard let json = try? JSON(parsing: bytes), let record = decode(json) else {
-            throw Failure.failed("\(path(name)) is damaged, or from a later release")
+            throw Failure.failed("\(path(name)) is corrupt, or from a later release")
         }
         return record
     }

@@ -94,7 +94,7 @@ final class Verifier {
             try await withComparison(index, database) { try await confirm([key], $0) }
             guard let difference = listed.first else { continue }
             throw Failure.failed(
-                "'verify' has found a difference that is still there: \(difference.text). Write "
+                "'verify' found a difference that still exists: \(difference.text). Write "
                     + "the key again on the source, or run 'follow' with --exclude or --resync")
         }
     }

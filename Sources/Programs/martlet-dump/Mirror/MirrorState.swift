@@ -33,7 +33,7 @@ struct MirrorState: Equatable {
     static func load(from path: String) throws -> MirrorState? {
         guard FileSystem.exists(path) else { return nil }
         let invalid = Failure.failed(
-            "\(path) is not the state of a mirror: remove it, or name another file with --state")
+            "\(path) is not a mirror state file: remove it, or name another file with --state")
         let bytes = try FileSystem.read(path, bytesMax: sizeMax)
         guard let json = try? JSON(parsing: bytes), json["version"]?.integer == version,
             let cursor = json["cursor"]?.string, let selection = json["selection"]?.string,

@@ -154,7 +154,7 @@ final class MirrorTarget {
         }
         throw problem
             ?? ClientError(
-                .tryAgain, "the target \(address) has no primary that is known to succeed it",
+                .tryAgain, "the target \(address) has no known primary to fail over to",
                 .notDone)
     }
 

@@ -74,7 +74,7 @@ final class RedisMirror {
         }
         if !record.exclusions.isEmpty {
             let patterns = record.exclusions.map { Array($0.utf8).quoted }.joined(separator: ", ")
-            report("leaving alone the keys that 'follow' has excluded: \(patterns)")
+            report("skipping the keys that 'follow' excluded: \(patterns)")
         }
         return record.exclusions
     }
@@ -164,7 +164,7 @@ final class RedisMirror {
         let omissions = copier.spared.omissions
         if omissions.isPartial, !state.sparesKeys, cursor != nil {
             for line in omissions.lines { Self.report(line) }
-            Self.report("warning: the target differs in those keys; --force overrules that")
+            Self.report("warning: the target differs in those keys; --force overrides this")
         }
         (state.cursor, state.unsettled) = (cursor, copier.unsettled)
         (state.isPartial, state.servers) = (copier.isPartial, target.servers)

@@ -88,7 +88,7 @@ final class BackupMembers: BackupTransport {
 
     func ask(_ node: Int, _ method: String, _ order: JSON?) throws(BackupRun.Failure) -> JSON {
         guard let client = clients.first(where: { $0.number == node })?.client else {
-            fatalError("node \(node) is no member")
+            fatalError("node \(node) is not a member")
         }
         do throws(Failure) {
             let query = order?["operation"].map { "?operation=" + $0.text } ?? ""

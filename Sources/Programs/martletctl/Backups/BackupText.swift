@@ -26,15 +26,15 @@ enum BackupText {
         }
         var notes = made.pauseMs.map { "\nWrites were paused for \($0) ms.\n" } ?? ""
         if made.pauseMs == nil, members.count > 1 {
-            notes = "\nBelow feature level 4, it may hold a part of a transaction.\n"
+            notes = "\nBelow feature level 4, a backup may contain a partial transaction.\n"
         }
         for node in absent {
-            notes += "Node \(node) was down or not ready, and has no part in it.\n"
+            notes += "Node \(node) was down or not ready, and was not backed up.\n"
         }
         if made.renewedChunkCount > 0 {
             notes +=
-                "Stored \(Figures.plural(made.renewedChunkCount, "archived chunk")) again. Exclude "
-                + "this location from lifecycle rules that archive.\n"
+                "Uploaded \(Figures.plural(made.renewedChunkCount, "archived chunk")) again. Keep "
+                + "this location out of lifecycle rules that archive objects.\n"
         }
         return describe(made.reports, made.name) + notes + (made.pruned.map(Self.notes) ?? "")
     }

@@ -58,7 +58,7 @@ struct ConfigChange {
         if member["self"]?.bool != true {
             let members = try AdminClient.parse(other.get("/v1/status"))["members"]?.elements ?? []
             guard members.first(where: { $0["self"]?.bool == true })?["id"] == member["id"] else {
-                throw .failed("another node answers at \(address): set its 'admin-advertise'")
+                throw .failed("another node responds at \(address): set its 'admin-advertise'")
             }
         }
         return try AdminClient.parse(other.send(method, path, body: body))

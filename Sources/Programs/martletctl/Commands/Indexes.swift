@@ -4,7 +4,7 @@ internal import MartletPlatform
 extension Subcommand {
     static let indexes = Subcommand(
         name: "indexes", synopsis: "indexes",
-        summary: "Show the secondary indexes, and how far they are built.",
+        summary: "Show the secondary indexes, and their build progress.",
         details: """
             Prints each index of FT.CREATE with the share of this node's partitions that it covers,
             and the queries of this node's clients since its start. Every node builds its own part:

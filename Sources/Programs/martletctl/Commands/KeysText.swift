@@ -19,7 +19,7 @@ enum KeysText {
         }
         if let size = result["prefix_bytes_max"]?.integer, size < 128 {
             out +=
-                "Too many prefixes: they were cut to \(Figures.plural(size, "byte")).\n"
+                "Too many prefixes: they were truncated to \(Figures.plural(size, "byte")).\n"
         }
         return out + "\n" + table(result["types"]?.elements[...] ?? [], by: "type", result)
     }

@@ -26,7 +26,7 @@ extension Subcommand {
             (no locks: cheaper, but two racing SET NX may both succeed), linearizable (also under
             faults; a minority refuses commands, and n and the quorums do not apply), or DEFAULT for
             each node's 'consistency-mode'. Keys enter and leave linearizable mode online, and
-            'keyspace list' shows until when.
+            'keyspace list' shows whether that is still in progress.
 
             atomicity says what a transaction on ordered keys does when it cannot be atomic:
             available (the default) continues and counts it, and strict refuses it.
@@ -37,7 +37,7 @@ extension Subcommand {
             region.
 
             size-max bounds the keys and values of one copy, as in 10gb; none removes the bound.
-            With evict=lru the least recently used keys are deleted to keep it. With evict=none (the
+            With evict=lru the least recently used keys are evicted to fit it. With evict=none (the
             default) it is a quota: above it, writes that add data get an OOM error.
 
             changes journals the names of changed keys for DCHANGES, and says for how long, as in

@@ -7,7 +7,7 @@ extension Subcommand {
         name: "restore", synopsis: "restore DIRECTORY ...",
         summary: "Write keys of a backup into the running cluster.",
         details: """
-            The node that is asked reads all members' folders in DIRECTORY, a path or
+            The contacted node reads all members' folders in DIRECTORY, a path or
             s3://BUCKET/PREFIX, and writes the selected keys as a client would. It deletes no key.
             DIRECTORY@NAME selects an older backup, and DIRECTORY@2026-12-30T14:05 the last one up
             to that time in UTC.
@@ -33,7 +33,7 @@ extension Subcommand {
             }
             return try members.run(in: directory, isLocal: true) { run throws(BackupRun.Failure) in
                 guard let report = run.restore(order) else {
-                    throw BackupRun.Failure("the node is no member")
+                    throw BackupRun.Failure("the node is not a cluster member")
                 }
                 let summary =
                     restoreSummary(report, own: members.cluster) + BackupText.leftOut(in: report)
@@ -43,7 +43,7 @@ extension Subcommand {
                     if report["keys_restored"] != nil { CommandLineTool.write(output) }
                     let reason = report["reason"]?.string ?? "not finished"
                     throw BackupRun.Failure(
-                        "the restore has failed: node \(report["node"]?.integer ?? 0): \(reason)")
+                        "the restore failed: node \(report["node"]?.integer ?? 0): \(reason)")
                 }
                 return output
             }

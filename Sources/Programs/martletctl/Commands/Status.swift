@@ -9,7 +9,7 @@ extension Subcommand {
             Prints the cluster as the queried node (marked *) sees it. 'share' is a member's part of
             the data, 'first' the partitions of which it is the first replica, and 'state' whether
             it is reachable. If any member cannot see another, a matrix follows: + alive, ? suspect,
-            - dead. A member without a row did not answer. With several regions, it also prints
+            - dead. A member without a row did not respond. With several regions, it also prints
             the table of 'martletctl region list'.
             """,
         run: { invocation throws(Failure) in

@@ -14,7 +14,7 @@ extension Subcommand {
               announced     all members learn of the move; writes go to both replicas
               catching up   the new replica catches up by anti-entropy with all others
               switching     reads go to the new replica; then the old one drops its copy
-              withdrawn     instead of that, if the plan changed: the new one drops its copy
+              withdrawn     the plan changed, so the new replica drops its copy instead
               dropping      a node that gives up only some keyspaces deletes their keys
 
             Clients are served throughout. With --watch, it repeats until nothing is moving.
@@ -34,7 +34,7 @@ extension Subcommand {
             returns once the change is planned; 'martletctl transfers --watch' shows the progress.
             Moves that involve an unreachable member wait for it.
 
-            It is refused if it would cost a quorum, given the members that are down.
+            It is refused if a quorum would be lost, given the members that are down.
             With --plan, only shows what would move, and whether it would be refused.
 
             For lost members see 'martletctl help forget'.

@@ -6,7 +6,7 @@ extension Subcommand {
     static let version = Subcommand(
         name: "version", synopsis: "version",
         summary: "Show the versions of martletctl and of the node.",
-        details: "Prints the version of this program, and of the node if it answers.",
+        details: "Prints the version of this program, and of the node if it responds.",
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)
             var node: String?
@@ -32,6 +32,6 @@ extension Subcommand {
             let line = node.map {
                 "martlet \(Table.printable($0 + built)) at \(invocation.client.address)"
             }
-            return versionLine + (line ?? "no answer from \(invocation.client.address)") + "\n"
+            return versionLine + (line ?? "no response from \(invocation.client.address)") + "\n"
         })
 }
