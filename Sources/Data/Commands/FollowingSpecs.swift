@@ -18,7 +18,7 @@ public enum FollowingSpecs {
         CommandSpec(
             "dfollow", arity: -2, group: .martlet, since: "0.3.0", flags: [], categories: [.slow],
             complexity: "Depends on subcommand.",
-            summary: "A container for commands about following a Redis",
+            summary: "A container for commands that manage replication from Redis",
             subcommands: [
                 control("start", 3, "Make a follower the only writer, and suspend expiry"),
                 control("stop", -2, "Accept all writers again, and resume expiry"),

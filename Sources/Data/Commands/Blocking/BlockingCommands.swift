@@ -10,25 +10,25 @@ enum BlockingCommands {
         CommandSpec(
             "blpop", arity: -3, type: ListCommands.type, since: "2.0.0",
             flags: [.write, .blocking], keys: sources, complexity: "O(1) per key",
-            summary: "Take the head of the first list that has one, or wait for one",
+            summary: "Pop the head of the first non-empty list, or block until there is one",
             run: .plan { arguments throws(CommandFailure) in try pop(arguments, .left) }),
         CommandSpec(
             "brpop", arity: -3, type: ListCommands.type, since: "2.0.0",
             flags: [.write, .blocking], keys: sources, complexity: "O(1) per key",
-            summary: "Take the tail of the first list that has one, or wait for one",
+            summary: "Pop the tail of the first non-empty list, or block until there is one",
             run: .plan { arguments throws(CommandFailure) in try pop(arguments, .right) }),
         CommandSpec(
             "blmpop", arity: -5, type: ListCommands.type, since: "7.0.0",
             flags: [.write, .blocking, .movableKeys], keys: [KeySpec(countAt: 2, popAccess)],
             complexity: "O(1) per key and per element",
-            summary: "Take elements from the first list that has any, or wait for one",
+            summary: "Pop elements from the first non-empty list, or block until there is one",
             run: .plan { arguments throws(CommandFailure) in
                 try popMany(arguments, ends: MultiPop.End.ofLists)
             }),
         CommandSpec(
             "blmove", arity: 6, type: ListCommands.type, since: "6.2.0",
             flags: [.write, .denyoom, .blocking], keys: move, complexity: "O(1)",
-            summary: "Move an element from one list to another, or wait for one",
+            summary: "Move an element from one list to another, or block until there is one",
             run: .plan { arguments throws(CommandFailure) in
                 try move(
                     arguments, from: ListEnd(arguments.keyword(3)),
@@ -37,7 +37,7 @@ enum BlockingCommands {
         CommandSpec(
             "brpoplpush", arity: 4, type: ListCommands.type, since: "2.2.0",
             flags: [.write, .denyoom, .blocking], keys: move, complexity: "O(1)",
-            summary: "Move the tail of one list to the head of another, or wait for one",
+            summary: "Move the tail of one list to the head of another, blocking if it is empty",
             deprecation: Deprecation(since: "6.2.0", replacement: "`BLMOVE ... RIGHT LEFT`"),
             run: .plan { arguments throws(CommandFailure) in
                 try move(arguments, from: .right, to: .left)
@@ -49,20 +49,20 @@ enum BlockingCommands {
             "bzpopmin", arity: -3, type: SortedSetCommands.type, since: "5.0.0",
             flags: [.write, .blocking, .fast], keys: sources,
             complexity: "O(1) per key",
-            summary: "Take the lowest member of the first sorted set that has one, or wait for one",
+            summary: "Pop the lowest-scoring member of the first non-empty sorted set, or block",
             run: .plan { arguments throws(CommandFailure) in try pop(arguments, .min) }),
         CommandSpec(
             "bzpopmax", arity: -3, type: SortedSetCommands.type, since: "5.0.0",
             flags: [.write, .blocking, .fast], keys: sources,
             complexity: "O(1) per key",
             summary:
-                "Take the highest member of the first sorted set that has one, or wait for one",
+                "Pop the highest-scoring member of the first non-empty sorted set, or block",
             run: .plan { arguments throws(CommandFailure) in try pop(arguments, .max) }),
         CommandSpec(
             "bzmpop", arity: -5, type: SortedSetCommands.type, since: "7.0.0",
             flags: [.write, .blocking, .movableKeys], keys: [KeySpec(countAt: 2, popAccess)],
             complexity: "O(1) per key and per member",
-            summary: "Take members from the first sorted set that has any, or wait for one",
+            summary: "Pop members from the first non-empty sorted set, or block until there is one",
             run: .plan { arguments throws(CommandFailure) in
                 try popMany(arguments, ends: MultiPop.End.ofSortedSets)
             }),

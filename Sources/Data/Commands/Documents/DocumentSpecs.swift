@@ -27,12 +27,12 @@ enum DocumentSpecs {
         write("nummultby", 4, [.access, .update], "Multiply numbers", DocumentUpdates.multiply),
         write("toggle", -2, [.access, .update], "Negate Booleans", DocumentUpdates.toggle),
         write("strappend", -3, .insert, "Append to strings", DocumentUpdates.appendToString),
-        read("strlen", -2, "Get the sizes of strings", DocumentReads.length(of: .string)),
+        read("strlen", -2, "Get the lengths of strings", DocumentReads.length(of: .string)),
         write("arrappend", -4, .insert, "Append elements to arrays", DocumentUpdates.append),
         write("arrinsert", -5, .insert, "Insert elements into arrays", DocumentUpdates.insert),
-        write("arrpop", -2, [.access, .delete], "Pop an element of arrays", DocumentUpdates.pop),
+        write("arrpop", -2, [.access, .delete], "Pop elements from arrays", DocumentUpdates.pop),
         write(
-            "arrtrim", 5, .delete, "Keep a range of the elements of arrays", DocumentUpdates.trim),
+            "arrtrim", 5, .delete, "Trim arrays to a range of elements", DocumentUpdates.trim),
         read("arrindex", -4, "Find an element in arrays", DocumentReads.index),
         read("arrlen", -2, "Count the elements of arrays", DocumentReads.length(of: .array)),
         read("objkeys", -2, "List the member names of objects", DocumentReads.keys),
@@ -83,6 +83,6 @@ enum DocumentSpecs {
 
     private static let help = """
         MEMORY <key> [<path>]
-            Return the bytes that the values at <path> take as compact JSON.
+            Return the size in bytes of the values at <path> as compact JSON.
         """
 }

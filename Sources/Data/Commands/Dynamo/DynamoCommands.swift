@@ -60,7 +60,7 @@ enum DynamoCommands {
             "dcall", arity: -4, group: .martlet, since: "0.1.0",
             flags: [.write, .noMulti],
             categories: [.read, .write, .slow],
-            complexity: "That of the command",
+            complexity: "Depends on the command",
             summary: "Run a command with its own quorums, at most once, or after a context",
             run: .wrapper(CallCommand.parse)),
         CommandSpec(
@@ -73,7 +73,7 @@ enum DynamoCommands {
             "dglobal", arity: -2, group: .martlet, since: "0.1.0",
             flags: [.readonly],
             categories: [.keyspace, .read, .slow, .dangerous],
-            complexity: "That of the command",
+            complexity: "Depends on the command",
             summary: "Run SCAN, KEYS, RANDOMKEY or DBSIZE over all slots, also in cluster mode",
             run: .sessionAlone),
         ChangesRequest.spec,

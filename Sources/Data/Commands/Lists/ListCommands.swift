@@ -35,19 +35,19 @@ enum ListCommands {
             "lpop", arity: -2, type: type, since: "1.0.0", flags: [.write, .fast],
             keys: [KeySpec(at: 1, [.readWrite, .access, .delete])],
             complexity: "O(1) per element",
-            summary: "Take elements from the head of a list",
+            summary: "Pop elements from the head of a list",
             run: .key { arguments throws(CommandFailure) in try pop(arguments, at: .left) }),
         CommandSpec(
             "rpop", arity: -2, type: type, since: "1.0.0", flags: [.write, .fast],
             keys: [KeySpec(at: 1, [.readWrite, .access, .delete])],
             complexity: "O(1) per element",
-            summary: "Take elements from the tail of a list",
+            summary: "Pop elements from the tail of a list",
             run: .key { arguments throws(CommandFailure) in try pop(arguments, at: .right) }),
         CommandSpec(
             "lmpop", arity: -4, type: type, since: "7.0.0", flags: [.write, .movableKeys],
             keys: [KeySpec(countAt: 1, [.readWrite, .access, .delete])],
             complexity: "O(1) per key tried and per element",
-            summary: "Take elements from the first of several lists that has any",
+            summary: "Pop elements from the first non-empty list",
             run: .plan { arguments throws(CommandFailure) in
                 try MultiPop(arguments, countAt: 1, ends: MultiPop.End.ofLists)
             }),

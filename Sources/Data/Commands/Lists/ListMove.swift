@@ -36,7 +36,7 @@ struct ListMove: MultiKeyCommand {
         CommandSpec(
             "martlet.rotate", arity: 5, type: type, since: "0.2.0", flags: [.write, .denyoom],
             keys: [KeySpec(at: 1, [.readWrite, .access, .delete, .insert])],
-            summary: "LMOVE within one list, as a step of a plan",
+            summary: "Move an element within one list",
             isInternal: true,
             run: .key(rotate)),
         CommandSpec(

@@ -12,19 +12,19 @@ enum ListSearchCommands {
             "lpos", arity: -3, type: type, since: "6.0.6", flags: [.readonly],
             keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: "O(N)",
-            summary: "Find the indices at which a list has a value",
+            summary: "Find the indices of matching elements in a list",
             run: .key(positions)),
         CommandSpec(
             "linsert", arity: 5, type: type, since: "2.2.0", flags: [.write, .denyoom],
             keys: [KeySpec(at: 1, [.readWrite, .insert])],
             complexity: "O(N)",
-            summary: "Add a list element next to the first one with a value",
+            summary: "Insert an element before or after another element in a list",
             run: .key(insert)),
         CommandSpec(
             "lrem", arity: 4, type: type, since: "1.0.0", flags: [.write],
             keys: [KeySpec(at: 1, [.readWrite, .delete])],
             complexity: "O(N)",
-            summary: "Remove list elements that have a value",
+            summary: "Remove matching elements from a list",
             run: .key(remove)),
     ]
 

@@ -30,11 +30,11 @@ enum PubSubSpecs {
     static let all: [CommandSpec] = [
         spec("publish", .channel, .publish, "2.0.0", "Send a message to a channel's subscribers"),
         spec("subscribe", .channel, .subscribe, "2.0.0", "Receive the messages of channels"),
-        spec("unsubscribe", .channel, .unsubscribe, "2.0.0", "End subscriptions to channels"),
+        spec("unsubscribe", .channel, .unsubscribe, "2.0.0", "Unsubscribe from channels"),
         spec(
             "psubscribe", .pattern, .subscribe, "2.0.0",
             "Receive the messages of all channels that match patterns"),
-        spec("punsubscribe", .pattern, .unsubscribe, "2.0.0", "End subscriptions to patterns"),
+        spec("punsubscribe", .pattern, .unsubscribe, "2.0.0", "Unsubscribe from patterns"),
         spec(
             "spublish", .shardChannel, .publish, "7.0.0",
             "Send a message to a shard channel's subscribers"),
@@ -43,7 +43,7 @@ enum PubSubSpecs {
             "Receive the messages of shard channels"),
         spec(
             "sunsubscribe", .shardChannel, .unsubscribe, "7.0.0",
-            "End subscriptions to shard channels"),
+            "Unsubscribe from shard channels"),
         CommandSpec(
             "pubsub", arity: -2, group: .pubsub, since: "2.8.0", flags: [], categories: [.slow],
             complexity: "Depends on subcommand.", summary: "A container for Pub/Sub commands",

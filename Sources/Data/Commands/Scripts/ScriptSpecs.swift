@@ -17,12 +17,12 @@ enum ScriptSpecs {
                 subcommand(
                     "script|exists", -3, "2.6.0", [],
                     [allShards, "response_policy:agg_logical_and"],
-                    "Check whether any node has scripts"),
+                    "Check whether scripts exist on any node"),
                 subcommand("script|flush", -2, "2.6.0", [], onAllNodes, "Delete all scripts"),
                 subcommand(
                     "script|kill", 2, "2.6.0", [.allowBusy], onAnyShard,
                     "Abort the long-running scripts of all nodes"),
-                subcommand("script|debug", 3, "3.2.0", [], [], "Only accepts NO"),
+                subcommand("script|debug", 3, "3.2.0", [], [], "Set the debug mode (NO only)"),
                 help("script", "5.0.0", scriptHelp),
             ]),
         CommandSpec(

@@ -94,7 +94,7 @@ enum ClusterSpecs {
                     "cluster|regionslots", arity: 3, group: .cluster, since: "7.2.0",
                     flags: [.stale], categories: [.slow], tips: ["nondeterministic_output"],
                     complexity: "O(N) where N is the total number of Cluster nodes",
-                    summary: "Returns the slot map of the named region, if that can be reached."),
+                    summary: "Returns the slot map of the named region, if it is reachable."),
                 CommandSpec(
                     "cluster|myshardid", arity: 2, group: .cluster,
                     since: "7.2.0",

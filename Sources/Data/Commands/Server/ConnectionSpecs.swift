@@ -126,7 +126,7 @@ enum ConnectionSpecs {
                     flags: [.admin, .noscript, .loading, .stale],
                     categories: [.admin, .slow, .dangerous, .connection],
                     complexity: "O(1) per client of the node",
-                    summary: "End another client's blocking command"),
+                    summary: "Unblock a client that is in a blocking command"),
                 CommandSpec(
                     "client|tracking", arity: -3, group: .connection, since: "6.0.0",
                     flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
@@ -210,7 +210,7 @@ private let clientHelp =
     SETNAME <name>
         Assign the name <name> to the current connection.
     UNBLOCK <id> [TIMEOUT|ERROR]
-        End the blocking command of a client of this node.
+        Unblock a blocked client of this node.
     NO-EVICT (ON|OFF)
         Protect current client connection from eviction.
     SETINFO <option> <value>

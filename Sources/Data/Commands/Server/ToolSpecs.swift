@@ -111,7 +111,7 @@ enum ToolSpecs {
             "sentinel", arity: -2, group: .server, since: "2.8.4",
             flags: [.noscript, .loading, .stale],
             categories: [.slow, .connection], tips: ["nondeterministic_output"],
-            complexity: "O(1) per node", summary: "Tell a Sentinel client which node to use"),
+            complexity: "O(1) per node", summary: "Direct a Sentinel client to a node"),
         CommandSpec(
             "lastsave", arity: 1, group: .server, since: "1.0.0",
             flags: [.loading, .stale, .fast],

@@ -62,7 +62,7 @@ enum SetCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .access, .delete])],
             tips: ["nondeterministic_output"],
             complexity: "O(N) for N members in the reply",
-            summary: "Take members out of a set at random",
+            summary: "Remove and return random members of a set",
             run: .key(pop)),
         CommandSpec(
             "srandmember", arity: -2, group: .set, since: "1.0.0",

@@ -51,19 +51,19 @@ enum SortedSetCommands {
             "zpopmin", arity: -2, type: type, since: "5.0.0", flags: [.write, .fast],
             keys: [KeySpec(at: 1, [.readWrite, .access, .delete])],
             complexity: "O(log N) per member",
-            summary: "Take the members with the lowest scores",
+            summary: "Pop the members with the lowest scores",
             run: .key { arguments throws(CommandFailure) in try pop(arguments, highest: false) }),
         CommandSpec(
             "zpopmax", arity: -2, type: type, since: "5.0.0", flags: [.write, .fast],
             keys: [KeySpec(at: 1, [.readWrite, .access, .delete])],
             complexity: "O(log N) per member",
-            summary: "Take the members with the highest scores",
+            summary: "Pop the members with the highest scores",
             run: .key { arguments throws(CommandFailure) in try pop(arguments, highest: true) }),
         CommandSpec(
             "zmpop", arity: -4, type: type, since: "7.0.0", flags: [.write, .movableKeys],
             keys: [KeySpec(countAt: 1, [.readWrite, .access, .delete])],
             complexity: "O(1) per key tried, and O(log N) per member",
-            summary: "Take members from the first of several sorted sets that has any",
+            summary: "Pop members from the first non-empty sorted set",
             run: .plan { arguments throws(CommandFailure) in
                 try MultiPop(arguments, countAt: 1, ends: MultiPop.End.ofSortedSets)
             }),

@@ -11,7 +11,7 @@ enum SortedSetRangeCommands {
             "zrange", arity: -4, type: type, since: "1.2.0", flags: [.readonly],
             keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: perMember,
-            summary: "Get the members in a range of ranks, scores or names",
+            summary: "Get the members in a rank, score or lexicographical range",
             run: read(nil)),
         CommandSpec(
             "zrevrange", arity: -4, type: type, since: "1.2.0", flags: [.readonly],
@@ -38,14 +38,14 @@ enum SortedSetRangeCommands {
             "zrangebylex", arity: -4, type: type, since: "2.8.9", flags: [.readonly],
             keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: perMember,
-            summary: "Get the members in a range of names",
+            summary: "Get the members in a lexicographical range",
             deprecation: Deprecation(since: "6.2.0", replacement: "`ZRANGE ... BYLEX`"),
             run: read((.member, isReversed: false))),
         CommandSpec(
             "zrevrangebylex", arity: -4, type: type, since: "2.8.9", flags: [.readonly],
             keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: perMember,
-            summary: "Get the members in a range of names, in descending order",
+            summary: "Get the members in a lexicographical range, in descending order",
             deprecation: Deprecation(since: "6.2.0", replacement: "`ZRANGE ... BYLEX REV`"),
             run: read((.member, isReversed: true))),
         CommandSpec(
@@ -64,7 +64,7 @@ enum SortedSetRangeCommands {
             "zlexcount", arity: 4, type: type, since: "2.8.9", flags: [.readonly, .fast],
             keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: "O(log N)",
-            summary: "Count the members in a range of names",
+            summary: "Count the members in a lexicographical range",
             run: count(.member)),
         CommandSpec(
             "zremrangebyrank", arity: 4, type: type, since: "2.0.0", flags: [.write],
@@ -82,7 +82,7 @@ enum SortedSetRangeCommands {
             "zremrangebylex", arity: 4, type: type, since: "2.8.9", flags: [.write],
             keys: [KeySpec(at: 1, [.readWrite, .delete])],
             complexity: perMember,
-            summary: "Remove the members in a range of names",
+            summary: "Remove the members in a lexicographical range",
             run: remove(.member)),
         CommandSpec(
             "martlet.zrange", arity: -4, type: type, since: "0.2.0", flags: [.readonly],

@@ -7,7 +7,7 @@ enum PendingEntryCommands {
         CommandSpec(
             "xack", arity: -4, type: StreamCommands.type, since: "5.0.0", flags: [.write, .fast],
             keys: [KeySpec(at: 1, [.readWrite, .update])], complexity: "O(log N) per ID",
-            summary: "Acknowledge entries that a group has been delivered", run: .key(acknowledge)),
+            summary: "Acknowledge entries delivered to a consumer group", run: .key(acknowledge)),
         CommandSpec(
             "xpending", arity: -3, type: StreamCommands.type, since: "5.0.0", flags: .readonly,
             keys: [KeySpec(at: 1, [.readOnly, .access])], tips: ["nondeterministic_output"],

@@ -14,13 +14,13 @@ enum StreamClaimCommands {
         CommandSpec(
             "xclaim", arity: -6, type: StreamCommands.type, since: "5.0.0", flags: [.write, .fast],
             keys: [KeySpec(at: 1, [.readWrite, .update])], tips: ["nondeterministic_output"],
-            complexity: "O(log N) per ID", summary: "Take over pending entries by their IDs",
+            complexity: "O(log N) per ID", summary: "Claim pending entries by their IDs",
             run: .key(claim)),
         CommandSpec(
             "xautoclaim", arity: -6, type: StreamCommands.type, since: "6.2.0",
             flags: [.write, .fast], keys: [KeySpec(at: 1, [.readWrite, .delete])],
             tips: ["nondeterministic_output"], complexity: "O(log N) per examined entry",
-            summary: "Take over pending entries that have been idle", run: .key(claimIdle)),
+            summary: "Claim pending entries that have been idle", run: .key(claimIdle)),
     ]
 
     private struct Options {

@@ -15,7 +15,7 @@ enum StreamCommands {
             keys: [
                 KeySpec(
                     from: 1, last: 0, step: 1, [.readWrite, .update],
-                    notes: "An update, because it may also trim")
+                    notes: "UPDATE because it may also trim the stream")
             ],
             tips: ["nondeterministic_output"], complexity: "O(log N), and O(1) per trimmed entry",
             summary: "Append an entry to a stream", run: .key(StreamAddition.parse)),

@@ -22,7 +22,7 @@ enum StreamGroupCommands {
         CommandSpec(
             "xgroup|setid", arity: -5, type: type, since: "5.0.0", flags: .write,
             keys: [KeySpec(at: 2, [.readWrite, .update])], complexity: "O(log N)",
-            summary: "Set the last ID that a group has been delivered", run: .key(setID)),
+            summary: "Set the last delivered ID of a consumer group", run: .key(setID)),
         CommandSpec(
             "xgroup|destroy", arity: 4, type: type, since: "5.0.0", flags: .write,
             keys: [KeySpec(at: 2, [.readWrite, .delete])],
@@ -46,7 +46,7 @@ enum StreamGroupCommands {
         CREATE <key> <group> <id|$> [MKSTREAM] [ENTRIESREAD <count>]
             Create a group that reads after the ID. MKSTREAM also creates a missing stream.
         SETID <key> <group> <id|$> [ENTRIESREAD <count>]
-            Make the group read after the ID.
+            Set the group's last delivered ID.
         DESTROY <key> <group>
             Remove the group, its consumers and its pending entries.
         CREATECONSUMER <key> <group> <consumer>

@@ -14,7 +14,7 @@ enum StreamReadCommands {
             "xread", arity: -4, type: type, since: "5.0.0",
             flags: [.readonly, .blocking, .movableKeys], keys: [KeySpec(streamsFrom: 1)],
             complexity: "O(log N) per key, and O(1) per returned entry",
-            summary: "Get the entries after an ID from each stream, or wait for some",
+            summary: "Get the entries after an ID from each stream, optionally blocking",
             run: .plan { arguments throws(CommandFailure) in
                 try StreamRead(arguments, hasGroup: false)
             }),
@@ -22,7 +22,7 @@ enum StreamReadCommands {
             "xreadgroup", arity: -7, type: type, since: "5.0.0",
             flags: [.write, .blocking, .movableKeys], keys: [KeySpec(streamsFrom: 4)],
             complexity: "O(log N) per key and per returned entry",
-            summary: "Get new or pending entries as a consumer of a group, or wait for some",
+            summary: "Get new or pending entries as a consumer of a group, optionally blocking",
             run: .plan { arguments throws(CommandFailure) in
                 try StreamRead(arguments, hasGroup: true)
             }),
