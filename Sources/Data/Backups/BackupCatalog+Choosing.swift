@@ -142,7 +142,7 @@ extension BackupCatalog {
     private static func absence(of name: String?) -> BackupRefusal {
         if let name, name.contains(":"), BackupTime.seconds(in: name) == nil {
             return BackupRefusal(
-                reason: "'\(name)' is no time in UTC, such as 2026-12-30T14:05",
+                reason: "'\(name)' is not a valid UTC time, such as 2026-12-30T14:05",
                 isPartlyRestorable: false)
         }
         return BackupRefusal(

@@ -43,7 +43,7 @@ extension BackupCatalog {
             return restricted(to: candidates.first ?? matching.first)
         }
         let choices = candidates.map { id in
-            "\(id), whose last is " + (selected.last { cluster(of: $0) == id }?.title ?? "")
+            "\(id), whose latest is " + (selected.last { cluster(of: $0) == id }?.title ?? "")
         }
         throw BackupRefusal(
             reason: "it has backups of \(candidates.count) clusters: "

@@ -35,7 +35,7 @@ public struct BackupSet: Equatable, Sendable {
 
     /// Why it is not complete; nil if every member has an intact part.
     public var defect: String? {
-        guard !isPending else { return "\(title) was not finished, or is still being made" }
+        guard !isPending else { return "\(title) was not finished, or is still in progress" }
         guard note != nil else {
             let part = found[0]
             return "\(title) is incomplete: \(part.damage ?? "")"

@@ -76,7 +76,7 @@ public struct Glob: Sendable, Equatable {
     public var isBounded: Bool { parts.count <= Self.partsMax || !parts.contains(.star) }
 
     public static let tooLong = CommandFailure(
-        "ERR a pattern with '*' may stand for at most \(partsMax) characters")
+        "ERR a pattern with '*' can be at most \(partsMax) characters long")
 
     public func matches(_ text: [UInt8]) -> Bool {
         var place = 0

@@ -58,7 +58,7 @@ public struct StreamParser: Sendable {
                     ? .argument(remaining: remaining - count) : .lineEnd(isAtReturn: true)
             case .lineEnd(let isAtReturn):
                 guard byte == UInt8(ascii: isAtReturn ? "\r" : "\n") else {
-                    throw .init("an argument is longer than announced, at offset \(offset + index)")
+                    throw .init("an argument is longer than declared, at offset \(offset + index)")
                 }
                 state = isAtReturn ? .lineEnd(isAtReturn: false) : missingCount > 0 ? .size : .count
                 if case .count = state { commands.append(try finish(at: offset + index + 1)) }

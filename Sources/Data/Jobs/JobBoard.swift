@@ -39,7 +39,7 @@ public final class JobBoard {
         isPermitted: @escaping () -> Bool = { true }, done: @escaping (Reply) -> Void
     ) {
         guard runningCount < Self.runningMax else {
-            let text = "this node runs \(Self.runningMax) jobs already"
+            let text = "this node is already running \(Self.runningMax) jobs"
             return done(.error("OVERLOADED", .notDone, text))
         }
         forgetOldJobs()
@@ -115,7 +115,7 @@ public final class JobBoard {
 
     /// Takes a request that begins with `peerCommand`.
     public func serve(_ words: [[UInt8]], done: @escaping (Reply) -> Void) {
-        let malformed = Reply.error("ERR a peer has sent a malformed request about a job")
+        let malformed = Reply.error("ERR a peer has sent a malformed job request")
         guard words.count > 2 else { return done(malformed) }
         let verb = Keyword(words[1])
         if verb == "page" || verb == "check" {

@@ -81,7 +81,7 @@ public struct JobSpec: Sendable {
         case "expire":
             match = try Self.pattern(&rest)
             kind = .expire(seconds: try Self.number("the TTL", 1...Self.secondsMax, &rest))
-        default: throw CommandFailure("ERR this subcommand starts no job")
+        default: throw CommandFailure("ERR this subcommand does not start a job")
         }
         while let option = rest.popFirst() { try take(option, &rest) }
         let command =
@@ -153,7 +153,7 @@ public struct JobSpec: Sendable {
         _ name: String, _ range: ClosedRange<Int>, _ rest: inout ArraySlice<[UInt8]>
     ) throws(CommandFailure) -> Int {
         guard let number = Int64(decimal: try value(of: name, &rest)), range ~= Int(number) else {
-            let end = range.upperBound < .max ? "to \(range.upperBound)" : "on"
+            let end = range.upperBound < .max ? "to \(range.upperBound)" : "upward"
             throw CommandFailure("ERR \(name) must be an integer from \(range.lowerBound) \(end)")
         }
         return Int(number)

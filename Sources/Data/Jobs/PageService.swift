@@ -48,8 +48,8 @@ final class PageService {
         }
     }
 
-    static let overloaded = Reply.error("OVERLOADED", .notDone, "too many pages of jobs wait")
-    private static let notHeld = Reply.retry("a replica does not have the partition any more")
+    static let overloaded = Reply.error("OVERLOADED", .notDone, "too many job pages queued")
+    private static let notHeld = Reply.retry("a replica no longer owns the partition")
 
     func holding(of positions: ClosedRange<Position>) -> Holding {
         host.topology.holding(of: host.topology.partitioning.partition(of: positions.lowerBound))

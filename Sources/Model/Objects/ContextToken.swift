@@ -27,7 +27,7 @@ package enum ContextToken {
 
         package var text: String {
             switch self {
-            case .malformed: "ERR invalid causal context: pass on what DGET, DPUT or DDEL answered"
+            case .malformed: "ERR invalid causal context: use one returned by DGET, DPUT or DDEL"
             case .otherKey: "ERR the causal context belongs to another key"
             }
         }

@@ -28,7 +28,7 @@ extension PeerHandshake {
         let own = PeerFrameWriter.protocolVersion
         let remedy =
             version < own
-            ? "Release d80b61c cannot run beside later ones: stop all nodes, then start them all "
+            ? "Release d80b61c cannot run with later releases: stop all nodes, then start them all "
                 + "with the new release"
             : "Upgrade one release at a time, and run 'martletctl upgrade finalize' after each"
         return "one node speaks version \(version) of the peer protocol and the other version "

@@ -200,7 +200,7 @@ public enum PeerHandshake {
                     monotonicNs: try reader.readLittleEndian()))
         case 3: message = .proof(try reader.readBytes(count: codeSize))
         case 4: message = .reject(try reader.readSizedString(max: reasonSizeMax))
-        case 5...7: return .reject("this node runs already, or its data directory is an old one")
+        case 5...7: return .reject("this node is already running, or its data directory is stale")
         case 8:
             let life = try reader.readLittleEndian(UInt64.self)
             message = .forgotten(life: life, code: try reader.readBytes(count: codeSize))

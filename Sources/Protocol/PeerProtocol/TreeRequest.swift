@@ -228,7 +228,7 @@ public enum TreeRequest: Sendable, Equatable {
         case 17:
             self = .file(
                 position: position, from: try reader.readSized(max: TreeResponse.keySizeMax))
-        default: throw .invalid("question about a tree")
+        default: throw .invalid("Merkle tree request")
         }
     }
 }
@@ -304,7 +304,7 @@ public enum TreeResponse: Sendable, Equatable {
             let scale = try reader.readByte()
             let summary = try reader.readSized()
             self = .file(try reader.readSized(), summary: summary, next: next, scale: scale)
-        default: throw .invalid("answer about a tree")
+        default: throw .invalid("Merkle tree response")
         }
     }
 

@@ -97,7 +97,7 @@ public struct AOFReader: Sendable {
             }
             guard try input.readByte() == UInt8(ascii: "\r"),
                 try input.readByte() == UInt8(ascii: "\n")
-            else { throw RDBError.corrupt("an argument is longer than announced") }
+            else { throw RDBError.corrupt("an argument is longer than declared") }
         }
         guard !command.arguments.isEmpty else { throw RDBError.corrupt("invalid command name") }
         return command

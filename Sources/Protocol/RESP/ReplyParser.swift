@@ -217,7 +217,7 @@ public struct ReplyParser: Sendable {
         position += size + 2
         guard buffer[content.upperBound] == UInt8(ascii: "\r"),
             buffer[content.upperBound + 1] == UInt8(ascii: "\n")
-        else { return .failed("bulk string without its end") }
+        else { return .failed("unterminated bulk string") }
         switch kind {
         case .bulk: return .value(.bulk(Array(buffer[content])))
         case .error: return .value(.error(text(content)))
@@ -259,7 +259,7 @@ public struct ReplyParser: Sendable {
         }
         guard index + 1 < buffer.count else { return .failure(Stop(step: .needMore)) }
         guard buffer[index + 1] == UInt8(ascii: "\n") else {
-            return .failure(Stop(step: .failed("line without its end")))
+            return .failure(Stop(step: .failed("unterminated line")))
         }
         return .success(position + 1..<index)
     }

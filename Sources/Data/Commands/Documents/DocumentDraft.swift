@@ -51,8 +51,8 @@ struct DocumentDraft {
             return try evaluator.matches(of: path)
         } catch {
             throw CommandFailure(
-                "ERR the path selects more than \(PathEvaluator.matchesMax) values, or reads the "
-                    + "document too often")
+                "ERR the path selects more than \(PathEvaluator.matchesMax) values, or is too "
+                    + "expensive to evaluate")
         }
     }
 

@@ -39,7 +39,7 @@ enum CallCommand {
             plan = MultiKeyPlan(SingleRequest(request: request))
         }
         guard options.after == nil else {
-            throw CommandFailure("ERR AFTER goes with DGET, and not with ONCE")
+            throw CommandFailure("ERR AFTER is only valid with DGET, and cannot be used with ONCE")
         }
         guard let token = options.token, let untilMs = options.untilMs else { return .plan(plan) }
         guard plan.wait == nil else { throw CommandFailure("ERR ONCE takes no blocking command") }
@@ -84,7 +84,7 @@ private struct CallOptions {
             end += 2
         }
         guard (token == nil) == (untilMs == nil) else {
-            throw CommandFailure("ERR ONCE and UNTIL go together")
+            throw CommandFailure("ERR ONCE and UNTIL must be used together")
         }
     }
 }

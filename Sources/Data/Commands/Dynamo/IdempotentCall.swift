@@ -45,7 +45,7 @@ struct IdempotentCall: MultiKeyCommand {
         "another attempt with this token has begun, and its outcome is not known")
     private static let expired = Reply.error(
         "EXPIRED", .unknown,
-        "the token's time is over by the nodes' clock: what became of it is not known")
+        "the token has expired by the cluster's clock: the command's outcome is not known")
 
     var plan: MultiKeyPlan
     private var key: [UInt8]
@@ -66,7 +66,7 @@ struct IdempotentCall: MultiKeyCommand {
         _ wanted: ConsistencyOverride
     ) throws(CommandFailure) {
         guard 1...Self.tokenSizeMax ~= token.count else {
-            throw CommandFailure("ERR a token has 1 to \(Self.tokenSizeMax) bytes")
+            throw CommandFailure("ERR a token must be 1 to \(Self.tokenSizeMax) bytes long")
         }
         guard 1...Int64.max / 2 ~= untilMs else { throw .invalidExpireTime("dcall") }
         self.plan = plan

@@ -32,7 +32,7 @@ public struct PiecewiseRestore: Sendable {
 
     /// The reason for a key that has only some of its parts.
     public static let partlyWritten =
-        "it was written only in part: check it, and to restore it delete it or add --replace"
+        "it was only partly written: check it, then delete it or add --replace to restore it"
     private static let journal = Array("martlet.restore".utf8)
 
     /// Whether the key may have been changed, and is not complete.

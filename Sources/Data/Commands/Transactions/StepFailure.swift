@@ -23,7 +23,7 @@ public struct StepFailure: Error, Sendable, Equatable {
 
     /// - Parameter reply: an error, or a reply that is malformed.
     public init(_ reply: Reply) {
-        self.reply = reply.isError ? reply : .error("ERR", .unknown, "a malformed response")
+        self.reply = reply.isError ? reply : .error("ERR", .unknown, "malformed response")
         cause =
             switch reply {
             case TransactionStep.busy: .busy

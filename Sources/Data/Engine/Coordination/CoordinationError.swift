@@ -7,53 +7,55 @@ enum CoordinationError {
         "TRYAGAIN", .unknown, "keys were moved or flushed while the command ran")
     static let topologyChanging = Reply.topologyChanging
     static let epochUnconfirmed = Reply.error(
-        "TRYAGAIN", .notDone, "the other members have not told yet by what they serve")
+        "TRYAGAIN", .notDone, "waiting for a majority to confirm the topology epoch")
     static let writesHeld = Reply.error(
         "TRYAGAIN", .notDone, "members are changing; writes are held for a moment")
     static let diskFull = TransactionStep.diskFull
     static let stillFailing = Reply.error(
         "NOQUORUM", .notDone, "the key's replicas are not acknowledging writes in time")
     static let unknownKey = Reply.error(
-        "NOQUORUM", .notDone, "no primary of the key answered, and no hint tells of it")
+        "NOQUORUM", .notDone, "no primary of the key answered, and no fallback has a hint for it")
     static let lockTimeout = Reply.error(
         "NOQUORUM", .notDone, "the key's replicas have not granted its lock in time")
     static let watchLost = Reply.error(
-        "TRYAGAIN", .notDone, "the block has lost the lock of this watched key")
+        "TRYAGAIN", .notDone, "the transaction has lost its lock on this watched key")
     static let needsPrimary = Reply.error(
-        "NOQUORUM", .notDone, "no primary of the key answered: deletions and deadlines need one")
+        "NOQUORUM", .notDone, "no primary of the key answered: deletes and TTL changes need one")
     static let needsPrimaryToCommit = Reply.error(
         "NOQUORUM", .notDone, "no primary of the key answered: a transaction needs one")
     static let notMerged = Reply.error(
-        "TRYAGAIN", .notDone, "this replica cannot take the transaction's write")
+        "TRYAGAIN", .notDone, "this replica could not apply the transaction's write")
     static let notSuperseded = Reply.error(
-        "NOQUORUM", .unknown, "the write was made, beside something that could not be removed")
+        "NOQUORUM", .unknown, "the write was stored, but could not supersede an existing value")
     static let unverified = Reply.error(
         "NOQUORUM", .notDone, "this replica is unverified until it is compared with the others")
     static let catchingUp = Reply.error(
         "NOQUORUM", .notDone, "this replica is catching up with the others")
     static let unreadable = Reply.error("NOQUORUM", .notDone, "this replica's copy cannot be read")
-    static let tooManyLoads = Reply.error("OVERLOADED", .notDone, "too many keys wait for the disk")
+    static let tooManyLoads = Reply.error(
+        "OVERLOADED", .notDone, "too many keys are waiting for the disk")
     static let tooManyReads = Reply.error(
-        "OVERLOADED", .notDone, "too many reads wait for the disk")
+        "OVERLOADED", .notDone, "too many reads are waiting for the disk")
     static let diskBehind = Reply.error(
-        "OVERLOADED", .notDone, "the disk is too far behind to read more")
+        "OVERLOADED", .notDone, "the disk's read latency is too high: retry later")
     static let loopBehind = Reply.error(
-        "OVERLOADED", .notDone, "this shard is too far behind to begin more")
+        "OVERLOADED", .notDone, "this shard's queueing delay is too high: retry later")
     static let noTurn = Reply.error(
-        "OVERLOADED", .notDone, "commands on large values had their turn before this one")
+        "OVERLOADED", .notDone, "the command timed out waiting behind commands on large values")
     static let overtaken = Reply.error(
-        "OVERLOADED", .notDone, "the command was not carried out, and those after it may have been")
+        "OVERLOADED", .notDone, "the command was not executed, but later ones may have been")
     static let noLeader = Reply.error(
         "NOQUORUM", .notDone,
-        "the key is linearizable, and no majority of its replicas has a leader")
+        "the key is linearizable, and its partition has no elected leader")
     static let logBusy = Reply.error(
         "TRYAGAIN", .notDone,
-        "the key has waited too long for a leader, a lock or a change of its mode")
+        "the command timed out waiting for the key's leader, lock or consistency mode change")
     static let blockNotAtomic = Reply.error(
         "ERR this MULTI block cannot run on linearizable keys: it is too large, or has a command "
             + "that uses causal contexts")
     static let counterForged = Reply.error(
-        "ERR the key has a forged causal context: delete it in another mode, and await its purge"
+        "ERR the key has a forged causal context: delete it in another consistency mode, "
+            + "and wait for tombstone GC"
     )
 
     static func recordTooLarge(_ settings: borrowing ShardSettings) -> Reply {
@@ -90,8 +92,8 @@ enum CoordinationError {
         let state = outcome == .notDone ? "can be reached" : "have stored it"
         let need =
             shortfall.quorum == .eachRegion
-            ? "a majority in each region, but in one"
-            : "replicas in two regions, but outside the largest"
+            ? "a majority in each region, but in one region"
+            : "replicas in two regions, but outside the largest region"
         return .error(
             "NOQUORUM", outcome,
             "the write needs \(need) only \(shortfall.count) of \(shortfall.required) "

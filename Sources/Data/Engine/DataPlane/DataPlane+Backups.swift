@@ -6,7 +6,7 @@ extension DataPlane {
         } else if !coordination.lockService.intents.isEmpty {
             state.obstacle = "a prepared transaction is not resolved"
         } else if coordination.logs.all.contains(where: { !$0.replica.isSettled }) {
-            state.obstacle = "a partition log is not applied"
+            state.obstacle = "a partition log has unapplied entries"
         }
         (state.preparedWrites, state.logSkips) = (context.preparedWrites, context.logSkips)
         (state.lastBatch, state.writtenBatch) = (context.batches.last, context.batches.written)

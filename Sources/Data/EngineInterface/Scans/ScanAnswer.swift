@@ -37,7 +37,7 @@ public enum ScanAnswer: Sendable, Equatable {
             let cursor = UInt64(String(decoding: text, as: UTF8.self)),
             case .array(let items) = parts[1]
         else {
-            self = .failed(.error("ERR a peer's answer was malformed"))
+            self = .failed(.error("ERR a peer's response was malformed"))
             return
         }
         var page = PageScan.Page()

@@ -51,7 +51,7 @@ struct ArgumentReader {
     mutating func skip(_ keyword: Keyword) -> Bool { peek() == keyword && option() == keyword }
 
     mutating func value() throws(QueryError) -> [UInt8] {
-        guard let value = rest.popFirst() else { throw QueryError("\(name) lacks an argument") }
+        guard let value = rest.popFirst() else { throw QueryError("\(name) needs an argument") }
         return value
     }
 
@@ -65,7 +65,7 @@ struct ArgumentReader {
 
     mutating func number() throws(QueryError) -> Double {
         guard let number = Double(text: try value()), number.isFinite, number >= 0 else {
-            throw QueryError("\(name) takes a number that is not negative")
+            throw QueryError("\(name) takes a non-negative number")
         }
         return number
     }

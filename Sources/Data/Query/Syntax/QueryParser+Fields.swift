@@ -183,7 +183,7 @@ extension QueryParser {
         guard let bytes = try readParameter() else { throw failure("expected a parameter") }
         guard bytes.count == format.size else {
             throw QueryError(
-                "the query vector has \(bytes.count) bytes, and the field's have \(format.size)"
+                "the query vector has \(bytes.count) bytes, but the field needs \(format.size)"
             )
         }
         guard isFinite(bytes.span) else { throw QueryError("the query vector is not finite") }

@@ -148,10 +148,10 @@ final class QueryRun {
         switch lastFailure?.cause {
         case .silent: end("NOQUORUM", "\(node) has not answered in time")
         case .unreadable: end("NOQUORUM", "\(node) cannot read its keys, or is unverified")
-        case .overloaded: end("OVERLOADED", "too many queries wait at \(node)")
-        case .moved: end("TRYAGAIN", "\(node) has another topology, or has not confirmed it")
+        case .overloaded: end("OVERLOADED", "too many queries are queued on \(node)")
+        case .moved: end("TRYAGAIN", "\(node) has a different or unconfirmed topology epoch")
         case .diverged:
-            end("TRYAGAIN", "the replicas differ in too many keys: wait for their repair")
+            end("TRYAGAIN", "the replicas differ in too many keys: wait for anti-entropy repair")
         case .unindexed:
             end("TRYAGAIN", "the index is being built, and scanning the keys has timed out")
         case .timedOut, .tooExpensive, nil:

@@ -123,7 +123,7 @@ final class ResultAssembly {
             return summary
         } done: { [self] updated in
             guard let updated else {
-                return finish(.failure(Self.overloaded("too many queries wait")))
+                return finish(.failure(Self.overloaded("too many queries are queued")))
             }
             guard updated.size <= sizeMax else {
                 return finish(.failure(.replyTooLarge(sizeMax: sizeMax)))

@@ -58,7 +58,7 @@ final class QueryReplica {
                 isLead: false, driver: asked.driver)
             check(order, against: asked.digests) { done($0.reply) }
         } catch {
-            done(.error("ERR a peer has sent a malformed request about a query"))
+            done(.error("ERR a peer has sent a malformed query request"))
         }
     }
 

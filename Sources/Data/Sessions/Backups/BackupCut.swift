@@ -54,11 +54,11 @@ public final class BackupCut {
     {
         guard topology.featureLevel >= .consistentBackups else {
             return FeatureLevel.consistentBackups.refusal(
-                of: "a backup of one instant", at: topology.featureLevel)
+                of: "a point-in-time backup", at: topology.featureLevel)
         }
         let (present, active) = (Set(members), Set(topology.activeMembers.map(\.number)))
         guard !members.isEmpty, present.count == members.count, present.isSubset(of: active) else {
-            return "the members have changed"
+            return "the membership has changed"
         }
         if let region, topology.regions[region]?.state != .serving {
             return "region \(region) does not serve data"

@@ -38,7 +38,7 @@ final class WriteBarrier {
         if request.step == .holdCommands, cut == nil, request.cut != lastCut { close(request.cut) }
         guard cut == request.cut else {
             lastCut = request.cut
-            return .failed(cut == nil ? "the pause has timed out" : "another backup is starting")
+            return .failed(cut == nil ? "the write pause timed out" : "another backup is starting")
         }
         defer { if request.step == .release { open() } }
         guard desk.host.topology.epoch == request.epoch else {
@@ -75,7 +75,7 @@ final class WriteBarrier {
             return "a member that was not paused has prepared a transaction"
         }
         return hasChanged(\.logSkips, except: request.members)
-            ? "it has missed log entries of a member that takes no part" : nil
+            ? "it has missed log entries of a member that is not in the backup" : nil
     }
 
     private func close(_ id: UInt64) {

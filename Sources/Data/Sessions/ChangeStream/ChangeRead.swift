@@ -172,7 +172,7 @@ final class ChangeRead {
             return finish(.error("TRYAGAIN", .notDone, resync.reason))
         }
         desk.statistics.resyncs += 1
-        finish(.error("RESYNC", .notDone, "\(resync.reason); take the cursor '$' and scan again"))
+        finish(.error("RESYNC", .notDone, "\(resync.reason); restart from cursor '$' and rescan"))
     }
 
     private func finish(_ reply: Reply) {

@@ -93,7 +93,7 @@ final class ClientListing: Sendable {
         found.withLock { found in
             guard found.bytes <= bytesMax else {
                 return .error(
-                    "ERR more clients than client-output-limit allows: ask for some by ID")
+                    "ERR more clients than client-output-limit allows: filter them by ID")
             }
             found.lines.sort { $0.id < $1.id }
             var text: [UInt8] = []

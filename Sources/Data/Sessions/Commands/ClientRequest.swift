@@ -35,7 +35,7 @@ struct ClientRequest: Sendable {
             done(
                 $0
                     ?? .error(
-                        "ERR", .unknown, "node \(node), which has that client, does not respond"))
+                        "ERR", .unknown, "node \(node), which has that client, is not responding"))
         }
     }
 

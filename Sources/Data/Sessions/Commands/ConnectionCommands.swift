@@ -40,7 +40,7 @@ struct ConnectionCommands: CommandHandler {
     /// Answers the epoch of the topology.
     private func watchRing() {
         guard session.options.encoder.version == .three else {
-            return answer(.error("ERR RINGWATCH needs push messages: say HELLO 3 first"))
+            return answer(.error("ERR RINGWATCH needs push messages: send HELLO 3 first"))
         }
         let watch = RingWatch(desk.host)
         session.options.ringWatch = watch

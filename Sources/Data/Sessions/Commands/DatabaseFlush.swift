@@ -55,7 +55,7 @@ final class DatabaseFlush {
         guard scan.database == .zero, !ids.isEmpty else { return finish(.ok) }
         let done = desk.resuming(finish)
         desk.host.propose(.dropIndexes(ids)) { reason in
-            done(reason.map { .error("ERR", .partlyDone, "the indexes may be left: \($0)") } ?? .ok)
+            done(reason.map { .error("ERR", .partlyDone, "the indexes may remain: \($0)") } ?? .ok)
         }
     }
 
@@ -65,7 +65,7 @@ final class DatabaseFlush {
             return readPage()
         }
         guard hasBegunDeleting, let cause = error.errorLine else { return finish(error) }
-        finish(.error(cause.code, .partlyDone, "some keys may be left: \(cause.message)"))
+        finish(.error(cause.code, .partlyDone, "some keys may remain: \(cause.message)"))
     }
 
     private func finish(_ reply: Reply) {

@@ -120,7 +120,7 @@ struct FollowingCommands: CommandHandler {
         var (items, rest, database) = ([CommandList.Item](), words[4...], Database.zero)
         while let prefix = rest.popFirst() {
             guard let count = Int64(decimal: prefix), count > 0, count <= rest.count else {
-                throw Refusal("each command must follow the number of its arguments")
+                throw Refusal("each command must be preceded by its argument count")
             }
             let command = ArgumentList(Array(rest.prefix(Int(count))))
             rest = rest.dropFirst(Int(count))

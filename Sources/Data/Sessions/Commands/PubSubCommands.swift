@@ -62,7 +62,7 @@ struct PubSubCommands: CommandHandler {
         desk.askMembers(request.words, otherRegions: .notified) { members in
             guard !members.isOverloaded else {
                 let reason =
-                    "too much waits to be sent to a node, whose subscribers miss the message"
+                    "the send queue to a node is full: its subscribers will miss the message"
                 return complete(sequence, .error("ERR", .partlyDone, reason))
             }
             complete(sequence, .integer(Self.sum(members.replies + [own])))

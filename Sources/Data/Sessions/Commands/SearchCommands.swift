@@ -25,7 +25,7 @@ struct SearchCommands: CommandHandler {
 
     private func attempt(_ words: [[UInt8]], _ run: ([[UInt8]]) throws(CommandFailure) -> Void) {
         guard session.options.database == .zero else {
-            return answer(.error("ERR an index in another database than 0 is not supported"))
+            return answer(.error("ERR an index in a database other than 0 is not supported"))
         }
         do { try run(words) } catch { answer(.error(error.text)) }
     }

@@ -82,13 +82,13 @@ struct ServerCommands: CommandHandler {
         guard desk.configuration.allowsFlush else {
             return answer(
                 .error(
-                    "ERR this would delete all data of all nodes, and is off: "
-                        + "CONFIG SET flush yes allows it"))
+                    "ERR FLUSHALL and FLUSHDB delete data on all nodes and are disabled: "
+                        + "CONFIG SET flush yes enables them"))
         }
         // Also below the level of databases: this node's topology may be out of date.
         guard ofAllDatabases else { return DatabaseFlush(session).readPage() }
         if let defect = desk.host.clockDefect {
-            return answer(.error("CLOCK", .notDone, "\(defect): nothing is flushed through it"))
+            return answer(.error("CLOCK", .notDone, "\(defect): it cannot run FLUSHALL"))
         }
         // The clocks of the nodes that adopt it go on behind it.
         let stamp = FlushStamp.next(
@@ -107,7 +107,7 @@ struct ServerCommands: CommandHandler {
         }
         desk.loop.after(ms: Self.flushMsMax) {
             finish(
-                .error("ERR", .unknown, "the node that leads does not answer: it may flush later"))
+                .error("ERR", .unknown, "the leader is not responding: it may flush later"))
         }
     }
 }

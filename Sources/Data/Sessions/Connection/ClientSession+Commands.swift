@@ -71,7 +71,7 @@ extension ClientSession {
     /// The error for another database than 0, unless the cluster has them.
     func refusalOfDatabases() -> Reply? {
         do throws(TopologyRefusal) {
-            try desk.host.topology.require(.databases, for: "any other than 0")
+            try desk.host.topology.require(.databases, for: "a nonzero database")
             return nil
         } catch {
             return .error("ERR DB index is out of range: \(error)")

@@ -184,7 +184,7 @@ public final class ClientSession {
     /// Another node's `join` setting names the client port.
     private func refuseNode() {
         record(.spokePeerProtocol)
-        answer(.error("ERR clients connect here, and nodes to 'peer-listen'"))
+        answer(.error("ERR this is the client port: nodes must connect to 'peer-listen'"))
         closeWhenAnswered()
     }
 

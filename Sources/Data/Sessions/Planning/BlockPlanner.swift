@@ -95,7 +95,7 @@ struct BlockPlanner {
         }
         let subject =
             isLinearizable ? "on linearizable keys" : isStrict ? "on strict keys" : "after WATCH"
-        return .refused(.error("EXECABORT a block \(subject) must be atomic, but \(reason)"))
+        return .refused(.error("EXECABORT a MULTI block \(subject) must be atomic, but \(reason)"))
     }
 
     private func whySplit(isWithinBounds: Bool, _ bounds: RequestPlanner.Bounds)
@@ -105,7 +105,7 @@ struct BlockPlanner {
             return (.splitBlock, "it has DGET, DPUT, DDEL, DEXPORT or DIMPORT")
         }
         if isWithinBounds {
-            return (.splitBlock, "it uses keys after a flush, or code after changing it")
+            return (.splitBlock, "it uses keys after a flush, or scripts after changing them")
         }
         let limits = "\(bounds.keys) keys, \(bounds.commands) commands or \(bounds.bytes) bytes"
         return (.tooLarge, "it exceeds \(limits)")

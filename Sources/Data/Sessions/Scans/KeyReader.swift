@@ -262,7 +262,7 @@ public final class KeyReader {
         guard
             case .session(let command, let arguments) =
                 MartletCommands.Invocation.interpret(arguments: arguments)
-        else { return answer(.error("ERR a peer sent a command about keys as one about a node")) }
+        else { return answer(.error("ERR a peer sent a key command as a node-level command")) }
         if command == .scan {
             answerScan(arguments, answer)
         } else if command == .dbSize {
@@ -270,7 +270,7 @@ public final class KeyReader {
         } else if command == .clusterCountKeysInSlot || command == .clusterGetKeysInSlot {
             readSlot(command, arguments, isForwarded: true, answer)
         } else {
-            answer(.error("ERR a peer sent a command that no node asks of another"))
+            answer(.error("ERR a peer sent a command that is not valid between nodes"))
         }
     }
 

@@ -63,7 +63,7 @@ final class ScriptExchange {
     private func save(_ done: @escaping (Reply) -> Void) {
         let done = desk.resuming(done)
         desk.node.saveScripts {
-            done($0 ? .ok : .error("ERR", .partlyDone, "the change was made, but is not on disk"))
+            done($0 ? .ok : .error("ERR", .partlyDone, "the change was applied, but not persisted"))
         }
     }
 

@@ -16,7 +16,7 @@ final class ScriptTransaction {
 
     /// Lua states up to this size are bounded by their number, and not charged to their clients.
     private static let freeBytes = 256 << 10
-    static let clientGone = Reply.error("ERR the client has gone")
+    static let clientGone = Reply.error("ERR the client has disconnected")
 
     let session: ClientSession
     let limitMs: Int

@@ -215,7 +215,7 @@ extension Driver {
             // With a decision, its intents have held back the purge until it was stored.
             if !hasDecision, hasOutdated {
                 let error = Reply.error(
-                    "TRYAGAIN", .unknown, "a write of the transaction came too late")
+                    "TRYAGAIN", .unknown, "a transaction write is older than the purge watermark")
                 return releaseAll(mayCommit: true) { self.finish { _ in error } }
             }
             guard let (_, first) = failed.first else {

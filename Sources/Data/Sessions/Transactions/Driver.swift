@@ -256,7 +256,7 @@ final class Driver {
         attempts += 1
         guard attempts < Self.attemptsMax else {
             return end(
-                .error("TRYAGAIN", .notDone, "the transaction has met others \(attempts) times"))
+                .error("TRYAGAIN", .notDone, "the transaction conflicted \(attempts) times"))
         }
         // Keys that differ from one attempt to the next must not pile up.
         if group.startedCount > 0 {

@@ -102,7 +102,7 @@ extension Coordination {
     @inline(never)
     mutating func refuseForClock(_ request: Request, _ context: inout ShardContext) -> Step {
         context.counters.clockRefusals += 1
-        let text = "\(clockJudgement.defect ?? ""): it does not coordinate"
+        let text = "\(clockJudgement.defect ?? ""): it cannot coordinate requests"
         refuse(request, .error("CLOCK", .notDone, text), .clock, &context)
         return .done
     }

@@ -29,7 +29,7 @@ extension Evaluator {
             let entriesMax = context.settings.siblingsMax + actorsMax
             decoded = try Object(importing: record, actorsMax: actorsMax, entriesMax: entriesMax)
         } catch {
-            return .reply(.error("ERR invalid record: pass on what DEXPORT answered"))
+            return .reply(.error("ERR invalid record: pass the reply of DEXPORT unchanged"))
         }
         guard var incoming = decoded, incoming.isLive(nowMs: nowMs) else {
             return .reply(Self.unfit)

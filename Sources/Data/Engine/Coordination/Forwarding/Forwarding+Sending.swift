@@ -216,7 +216,7 @@ extension Forwarding {
             replies.respond(to: origin, reply.withOutcomes, &context)
         } else {
             replies.respond(
-                to: origin, .error("ERR", .unknown, "a peer's answer was malformed"), &context)
+                to: origin, .error("ERR", .unknown, "a peer's response was malformed"), &context)
         }
         queues[batchOf: queues[id].lane].coordinator = node
         return leaveBatch(id, mayHaveRun: true, &queues, &replies, &context)

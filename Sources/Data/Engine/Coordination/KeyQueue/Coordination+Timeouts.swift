@@ -116,7 +116,7 @@ extension Coordination {
         where lockService.intents.contains(request.key) || command.lock.wasRefused:
             rejectForQuorum(
                 request.origin,
-                .error("NOQUORUM", .notDone, "the key is held by a transaction that has not ended"),
+                .error("NOQUORUM", .notDone, "the key is locked by an unfinished transaction"),
                 &context)
         case .line(.retry)
         where awaitsStalledReplica(command, replicas(of: request.key, &context), &context):

@@ -33,7 +33,7 @@ extension Replies {
         switch request.origin {
         case .peer: dropLate(request.origin, &context)
         case .transaction:
-            let text = "the node that handed the transaction over has given it up"
+            let text = "the transaction timed out on the node that forwarded it"
             respond(to: request.origin, .error("TRYAGAIN", .notDone, text), &context)
         case .client, .probe, .eviction: return false
         }

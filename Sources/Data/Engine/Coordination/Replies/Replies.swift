@@ -69,7 +69,7 @@ struct Replies: Sendable {
     mutating func rejectAsFull(_ request: Request, commandCount: Int, _ context: inout ShardContext)
     {
         context.counters.overloads += 1
-        let text = "\(commandCount) requests are under way on this shard"
+        let text = "\(commandCount) requests are in flight on this shard"
         respond(to: request.origin, .error("OVERLOADED", .notDone, text), &context)
     }
 

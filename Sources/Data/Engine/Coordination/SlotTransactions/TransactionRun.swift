@@ -193,7 +193,7 @@ struct TransactionRun: Sendable {
             }
         case .failure(let reply): keep(reply, index)
         case .session:
-            keep(.error("ERR a command without a key was handed over in a transaction"), index)
+            keep(.error("ERR a command without a key was forwarded in a transaction"), index)
         }
         return nil
     }
