@@ -95,6 +95,13 @@ class PackageTests(unittest.TestCase):
             self.assertNotIn(swift, output)
             self.assertNotIn("not found", output)
 
+    def test_the_tarball_brings_the_libraries_that_a_minimal_system_lacks(self) -> None:
+        headers = run(["readelf", "--dynamic", *self.prefix.glob("bin/*")])
+        needed = set(re.findall(r"Shared library: \[(lib.*)\]", headers))
+        bundled = {path.name for path in self.prefix.glob("lib/martlet/*")}
+        of_apt = set(run(["ldd", "/usr/bin/apt-get"]).split())
+        self.assertEqual(needed - bundled - of_apt - {"libssl.so.3"}, {"libcrypto.so.3"} - of_apt)
+
     def test_nothing_needs_the_executable_stack_that_the_unit_forbids(self) -> None:
         files = [*self.prefix.glob("bin/*"), *self.prefix.glob("lib/martlet/*")]
         stacks = re.findall(r"GNU_STACK.* (RWE?) ", run(["readelf", "--segments", "-W", *files]))
