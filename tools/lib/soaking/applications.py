@@ -5,6 +5,7 @@ import contextlib
 import hashlib
 import random
 import re
+import sys
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -12,7 +13,7 @@ from pathlib import Path
 from backups import bank
 from harness.checks import Failure, ReplyError, expect
 from harness.nodes import Node
-from harness.programs import Process
+from harness.programs import REPOSITORY, Process
 from harness.resp import Connection
 from harness.waiting import wait_for
 
@@ -20,6 +21,7 @@ CACHE_KEYS = 20_000
 # A quarter of what all keys would take.
 CACHE_SIZE = "5mb"
 JOB = str(Path(__file__).with_name("job.rb"))
+AGENT = REPOSITORY / "Tests/System/ClusterTests/Programs/langgraph_agent.py"
 
 
 def cached_value(key: str) -> bytes:
@@ -91,7 +93,7 @@ class Sidekiq:
         return re.findall(r"(?m)^job (\d+)$", (self.folder / log).read_text(errors="replace"))
 
     def finish(self) -> str:
-        """Raises if an acknowledged job never runs."""
+        """Raises if an acknowledged job never runs, or any job twice."""
         expect("the producer's exit status", self.producer.poll(), None)
         self.producer.kill()
         enqueued = set(self.jobs("producer.log"))
@@ -101,6 +103,27 @@ class Sidekiq:
         lost = sorted(enqueued - set(runs))
         repeated = len(runs) - len(set(runs))
         summary = f"of {len(enqueued):,} jobs, {repeated} ran twice and {len(lost)} never"
-        if lost:
+        if lost or repeated:
             raise Failure(f"{summary}; lost: {lost[:100]}")
+        return summary
+
+
+class LangGraph:
+    """An agent that checkpoints through one node and resumes through another."""
+
+    def __init__(self, nodes: list[Node], folder: Path, stack: contextlib.ExitStack) -> None:
+        line = [sys.executable, "-B", AGENT, *(node.address for node in nodes)]
+        variables = {"PYTHONPATH": str(REPOSITORY / ".build/programs/recent")}
+        self.agent = stack.enter_context(Process(line, folder / "agent.log", variables))
+
+    def check(self) -> None:
+        if self.agent.poll() is not None:
+            raise Failure(f"the LangGraph agent has exited:\n{self.agent.output[-2000:]}")
+
+    def finish(self) -> str:
+        self.check()
+        counts = collections.Counter(re.findall(r"(?m)^(resumed|failed) ", self.agent.output))
+        summary = f"{counts['resumed']:,} LangGraph threads resumed, {counts['failed']:,} failed"
+        if counts["resumed"] <= counts["failed"]:
+            raise Failure(summary)
         return summary

@@ -1,4 +1,4 @@
-"""Five nodes serve Sidekiq, a cache and bank transfers through restarts, a join and backups.
+"""Five nodes serve Sidekiq, LangGraph, a cache and bank transfers through faults and maintenance.
 
 Nothing that was acknowledged may be lost. Memory, disk use and descriptors must level off: their
 peaks in the last third of the run are compared with those in the middle third.
@@ -23,7 +23,7 @@ from harness.checks import Failure
 from harness.nodes import SMALL, Node, Nodes, wait_until_healthy
 from harness.waiting import wait_for
 
-from soaking.applications import Clients, Sidekiq
+from soaking.applications import Clients, LangGraph, Sidekiq
 
 SETTINGS = SMALL | {"request-timeout-ms": 2000}
 EVENT_SECONDS = 30
@@ -42,7 +42,7 @@ def usage(node: Node) -> list[float]:
 
 
 class Soak:
-    """The first node is never restarted, so that its leaks add up.
+    """The first node meets no fault, so that its leaks add up.
 
     It also serves Sidekiq, which drops the jobs that it has popped if its server goes away.
     """
@@ -57,13 +57,37 @@ class Soak:
     def say(self, text: str) -> None:
         print(f"{time.monotonic() - self.began:5.0f} s  {text}", flush=True)
 
-    def restart(self, is_crash: bool) -> None:
+    def choose(self, action: str) -> Node:
         node = random.choice(self.nodes[1:])
-        self.say(f"{'killing' if is_crash else 'restarting'} {node.name}")
-        (node.kill if is_crash else node.stop)()
+        self.say(f"{action} {node.name}")
+        return node
+
+    def kill(self) -> None:
+        node = self.choose("killing")
+        node.kill()
         time.sleep(random.uniform(0, 10))
         node.start()
-        wait_until_healthy(self.nodes)
+
+    def stall(self) -> None:
+        process = self.choose("stalling").process
+        process.send_signal(signal.SIGSTOP)
+        time.sleep(random.uniform(1, 10))
+        process.send_signal(signal.SIGCONT)
+
+    def fill_disk(self) -> None:
+        """Raises the floor above the free space, since all nodes share the file system."""
+        node = self.choose("filling the disk of")
+        node.martletctl("config", "set", "disk-floor", "1000tb")
+        wait_for("a full disk", lambda: node.request("GET", "/ready").status == 503)
+        time.sleep(random.uniform(5, 20))
+        node.martletctl("config", "set", "disk-floor", SETTINGS["disk-floor"])
+
+    def restart_all(self) -> None:
+        self.say("restarting the nodes in turn")
+        for node in self.nodes[1:]:
+            node.stop()
+            node.start()
+            wait_until_healthy(self.nodes)
 
     def join(self) -> None:
         self.say("adding a node")
@@ -76,19 +100,18 @@ class Soak:
         self.say("making a backup")
         self.nodes[0].martletctl("backup", self.group.folder / "backups")
 
-    def disturb(self, seconds: float, clients: list[Future[None]]) -> None:
-        cycle: list[Callable[[], None]] = [
-            partial(self.restart, False), self.back_up, partial(self.restart, True)]
+    def disturb(self, seconds: float, check_clients: Callable[[], None]) -> None:
+        cycle = [self.stall, self.kill, self.back_up, self.fill_disk, self.restart_all]
         events = itertools.chain(cycle, [self.join], itertools.cycle(cycle))
         pause = due = min(EVENT_SECONDS, seconds / 15)
         while (elapsed := time.monotonic() - self.began) < seconds:
             each = [usage(node) for node in self.nodes]
             totals = [sum(column) for column in zip(*each, strict=True)]
             self.samples[int(3 * elapsed / seconds)].append(each[0] + totals)
-            for client in filter(Future.done, clients):
-                client.result()
+            check_clients()
             if elapsed >= due:
                 next(events)()
+                wait_until_healthy(self.nodes)
                 due = time.monotonic() - self.began + pause
             time.sleep(2)
 
@@ -107,12 +130,19 @@ class Soak:
         clients = Clients(self.nodes)
         with contextlib.ExitStack() as stack:
             sidekiq = Sidekiq(self.nodes[0], self.group.folder, stack)
+            agent = LangGraph(self.nodes, self.group.folder, stack)
             pool = stack.enter_context(ThreadPoolExecutor(8))
             stack.callback(clients.stop.set)
             running = [pool.submit(clients.repeat, clients.use_cache, 0.01) for _ in range(2)] + [
                 pool.submit(clients.repeat, partial(clients.transfer, prefix, teller), 0.1)
                 for prefix in bank.PREFIXES for teller in ("a", "b")]
-            self.disturb(seconds, running)
+
+            def check_clients() -> None:
+                agent.check()
+                for client in filter(Future.done, running):
+                    client.result()
+
+            self.disturb(seconds, check_clients)
             clients.stop.set()
             for client in running:
                 client.result()
@@ -120,6 +150,7 @@ class Soak:
             growing = self.report_peaks()
             for node in self.nodes:
                 bank.check(node, clients.bank.acknowledged)
+            self.say(agent.finish())
             self.say(sidekiq.finish())
             if growing:
                 raise Failure(f"still growing: {'; '.join(growing)}")
@@ -128,7 +159,7 @@ class Soak:
 def main() -> int:
     parser = argparse.ArgumentParser(prog="tools/soak endurance", description=__doc__)
     parser.add_argument("--binaries", type=Path, required=True)
-    parser.add_argument("--minutes", type=int, default=30)
+    parser.add_argument("--minutes", type=int, default=60)
     parser.add_argument("--dir", type=Path, default=Path("/var/tmp"))
     options = parser.parse_args()
     if options.minutes < 3:
