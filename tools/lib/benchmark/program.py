@@ -45,7 +45,8 @@ def parse(arguments):
     parser.add_argument(
         "--json", type=Path, metavar="FILE",
         help="write goals, and the figures of the sections on faults, to FILE as JSON")
-    parser.add_argument("--chart", type=Path, metavar="FILE", help="outage: draw it as a PNG file")
+    parser.add_argument(
+        "--chart", type=Path, metavar="FILE", help="defaults, outage: draw it as a PNG file")
     parser.add_argument(
         "--away", type=float, metavar="SECONDS",
         help="hints, outage: how long the node is away (20; with --quick 5)")

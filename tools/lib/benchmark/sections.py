@@ -8,7 +8,7 @@ from typing import Callable
 from . import backup, cache, counts, datatypes, documents, jobs, linearizable, rivals, shards
 from . import workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
-from . import costs, follow, latency, migration, outage, regions, replicated
+from . import costs, defaults, follow, latency, migration, outage, regions, replicated
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -262,6 +262,7 @@ def ycsb(programs, runner, report):
 
 
 SECTIONS = {
+    "defaults": Section("three nodes as installed, beside Redis and Kvrocks", defaults.measure),
     "single": Section("one node against Redis, and $VALKEY and $KVROCKS if found", single),
     "cluster": Section("three nodes against one Redis, plain and cluster-aware", cluster),
     "replicated": Section("commands that read their keys on three nodes, beside Kvrocks", replicated.measure),
