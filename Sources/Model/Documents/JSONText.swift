@@ -98,7 +98,8 @@ public struct JSONText: Sendable, Equatable {
             case UInt8(ascii: "}"), UInt8(ascii: "]"): depth -= 1
             case UInt8(ascii: ","), UInt8(ascii: ":"): if depth == 0 { return index }
             default:
-                // Long arrays of numbers are common. `,` and `:` enclose a number's bytes in ASCII.
+                // Skips the ASCII range `-` to `9`, since long arrays of numbers are common. In a
+                // nested value it also skips the neighbours of that range, `,` and `:`.
                 let (first, count): (UInt8, UInt8) = depth == 0 ? (0x2D, 13) : (0x2C, 15)
                 repeat {
                     index &+= 1

@@ -65,10 +65,9 @@ extension Setting {
             agreement: .same,
             "whether commands on a key are serialized across nodes",
             """
-            With 'ordered', commands that depend on a key's value lock it at its replicas, so they
-            are linearizable while all nodes are up. With 'available' they cost less, but two racing
-            SET NX may both succeed. Both stay writable when nodes fail. Overridden by a keyspace
-            (`martletctl keyspace`).
+            With 'ordered', commands are linearizable while a majority of their key's primaries
+            takes part. With 'available' they cost less, but two racing SET NX may both succeed.
+            Both stay writable when nodes fail. Overridden by a keyspace (`martletctl keyspace`).
             """),
         Setting(
             .replication, "request-timeout-ms", \.requestTimeoutMs,

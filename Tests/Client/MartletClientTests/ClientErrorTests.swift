@@ -12,7 +12,7 @@ import Testing
         "NOQUORUM 1 of 2 replicas can be reached", "NOQUORUM 0 of 1 primaries can be reached",
         "NOQUORUM no primary of the key answered, and no hint tells of it",
         "OVERLOADED 65536 requests are under way on this shard",
-        "CLOCK this node's clock is 3600 s ahead of the members': it does not coordinate",
+        "CLOCK this node's clock is 3600 s ahead of the cluster's: it does not coordinate",
         "DISKFULL the disk is nearly full: reads and deletes go on, writes wait",
         "TRYAGAIN members are changing; writes are held for a moment",
     ])

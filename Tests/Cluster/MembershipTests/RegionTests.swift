@@ -178,7 +178,7 @@ import Testing
         try walk.stage(.region(.setDefaultScope(.global)))
         try walk.take(walk.topology.advancingScopes())
         let back = TopologyChange.region(.setDefaultScope(.local))
-        #expect(refusal(of: back, by: walk.topology.advancingScopes()).contains("about to end"))
+        #expect(refusal(of: back, by: walk.topology.advancingScopes()).contains("finishing"))
         try walk.stage(back)
         #expect(walk.topology.regions.scopeChange == nil)
     }

@@ -140,7 +140,7 @@ import Testing
                 == .refuse(
                     Self.id,
                     reason:
-                        "node 3 did not answer: a change that moves partitions needs all members",
+                        "node 3 did not respond: a change that moves partitions needs all members",
                     isFinal: false
                 ))
         #expect(authority.topology.epoch == 3)
@@ -158,7 +158,7 @@ import Testing
             effects == [
                 .refuse(
                     ProposalID(rawValue: 99),
-                    reason: "64 changes of the topology are waiting: try again later",
+                    reason: "64 topology changes are pending: try again later",
                     isFinal: false)
             ])
     }

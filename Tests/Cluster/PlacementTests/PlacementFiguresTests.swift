@@ -39,16 +39,16 @@ import Testing
     }
 
     private static let expected = """
-        node  zone  weight  vnodes  asked  first  asked  moves  peers  peer max
+        node  zone  weight  vnodes  ideal  first  ideal  moves  peers  peer max
            1     a     100      37  36.57     18  18.29      0      3    43.2 %
            2     b     100      37  36.57     19  18.29      0      3    43.2 %
            3     c      50      18  18.29      9   9.14      0      3    33.3 %
            4     -     100      36  36.57     18  18.29     36      3    41.7 %
 
         partitions 64, replicas 2, nodes 4
-        greatest deviation: vnodes 0.57, first places 0.71
-        partitions that violate zones: 0
-        moves: 36, at least 36
+        maximum deviation: vnodes 0.57, first replicas 0.71
+        zone violations: 0
+        moves: 36, minimum 36
 
         """
 }

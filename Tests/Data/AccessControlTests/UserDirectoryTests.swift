@@ -90,10 +90,10 @@ import Testing
     @Test func `names and rules are bounded`() {
         let users = UserDirectory()
         let long = String(repeating: "n", count: 257)
-        #expect(users.failure(long, []) == "ERR a user name has at most 256 bytes")
+        #expect(users.failure(long, []) == "ERR a user name must not exceed 256 bytes")
         #expect(
             users.failure("u", (0..<70).map { bytes("~\($0)\(long)") })
-                == "ERR the rules of a user take at most 16384 bytes")
+                == "ERR a user's rules must not exceed 16384 bytes")
     }
 
     @Test func `definitions of a later release grant nothing that is not understood`() throws {

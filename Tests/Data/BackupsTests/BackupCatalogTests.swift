@@ -159,7 +159,7 @@ import Testing
     func `no cluster is chosen unasked`(name: String?) throws {
         let reason = try refusal { try shared.chooseForCluster(named: name, isLenient: true) }
             .reason
-        #expect(reason.contains("a1, whose last is backup 'same'") && reason.contains("b2"))
+        #expect(reason.contains("a1, whose latest is backup 'same'") && reason.contains("b2"))
         #expect(try shared.chooseForCluster(named: name, of: "a").parts.map(\.node) == [1, 2, 3])
         #expect(try shared.chooseForCluster(named: name, of: "b2").cluster == "b2")
     }

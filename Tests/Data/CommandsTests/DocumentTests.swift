@@ -97,7 +97,7 @@ import Testing
             JSON.SET d $ {"a":[\(zeros)1],"limit":0} → OK
             JSON.GET d $.a[?(@>$.limit)] → [1]
             JSON.SET e $ \(deep)\(String(repeating: "]", count: 40)) → OK
-            JSON.GET e $..*..*..*..q → too often
+            JSON.GET e $..*..*..*..q → too expensive
             """)
     }
 

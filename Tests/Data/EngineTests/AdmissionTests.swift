@@ -80,9 +80,9 @@ import Testing
 
 @Suite struct AdmissionTests {
     private let loopBehind = Reply.error(
-        "OVERLOADED", .notDone, "this shard is too far behind to begin more")
+        "OVERLOADED", .notDone, "this shard's queueing delay is too high: retry later")
     private let diskBehind = Reply.error(
-        "OVERLOADED", .notDone, "the disk is too far behind to read more")
+        "OVERLOADED", .notDone, "the disk's read latency is too high: retry later")
     private let check = PeerMessage.check(
         id: 5, key: PeerKey(ObjectKey(Array("k".utf8))), fingerprint: 1)
 

@@ -23,7 +23,7 @@ import Testing
 
     @Test func `past the bound requests are turned away, and a write is not made`() throws {
         let cluster = try loaded()
-        let text = "OVERLOADED 1000 requests are under way on this shard [outcome=not-done]"
+        let text = "OVERLOADED 1000 requests are in flight on this shard [outcome=not-done]"
         #expect(cluster.ask("GET k", at: 1) == .error(text))
         #expect(cluster.ask("SET k w", at: 1) == .error(text))
         let one = ConsistencyOverride(exactly: Consistency(r: 1, w: 1, timeoutMs: 1))

@@ -357,7 +357,7 @@ private enum CounterExamples {
         for peer in [1, 2] { stage.pass(from: [3], to: [peer]) }
         #expect(try stage.ask("INCR k", at: 1) == "1")
         stage.releaseAll()
-        #expect(try stage.reply(watcher)?.contains("lost the lock") == true)
+        #expect(try stage.reply(watcher)?.contains("lost its lock") == true)
         for node in stage.nodes { #expect(try stage.ask("GET k", at: node) == "1") }
     }
 

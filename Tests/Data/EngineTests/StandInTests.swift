@@ -108,7 +108,7 @@ import Testing
         replica.refuseHintLoads()
         #expect(
             replica.replies.last
-                == .error("OVERLOADED", .notDone, "too many reads wait for the disk"))
+                == .error("OVERLOADED", .notDone, "too many reads are waiting for the disk"))
         #expect(replica.plane.parkedCount == 0)
     }
 

@@ -44,7 +44,7 @@ import Testing
     @Test func `a malformed result is a permanent failure`() {
         let failure = StepResult.Run.decode(.array([.ok])).failure
         #expect(failure?.cause == .permanent)
-        #expect(failure?.clientError(.notDone) == .error("ERR a malformed response"))
+        #expect(failure?.clientError(.notDone) == .error("ERR malformed response"))
     }
 
     @Test(arguments: [

@@ -227,7 +227,7 @@ extension ProcessTests {
             #expect(try client.run("CONFIG", "GET", "maxclients").texts == ["maxclients", "77"])
             let words = ["CONFIG", "SET", "password"].map { Array($0.utf8) }
             try client.send(TestClient.encode(words + [[0xFF]]))
-            #expect(try client.reply().text?.hasSuffix("not a text in UTF-8") == true)
+            #expect(try client.reply().text?.hasSuffix("not valid UTF-8 text") == true)
             #expect(try client.run("CONFIG", "GET", "password").texts == ["password", ""])
             let unknown = "ERR Unknown option or number of arguments for CONFIG SET - 'nope'"
             #expect(try client.run("CONFIG", "SET", "nope", "1") == .error(unknown))

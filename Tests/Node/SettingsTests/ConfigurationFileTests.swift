@@ -83,8 +83,8 @@ import Testing
         ("zone \"a", "x.conf:1: a quote is not closed"),
         ("zone \"a\"b", "x.conf:1: no space after a closing quote"),
         ("zone \"\\xg1\"", "x.conf:1: \\x needs two hexadecimal digits"),
-        ("zone \"\\xff\"", "x.conf:1: not a text in UTF-8"),
-        ("zone \"\\x00\"", "x.conf:1: not a text in UTF-8"),
+        ("zone \"\\xff\"", "x.conf:1: not valid UTF-8 text"),
+        ("zone \"\\x00\"", "x.conf:1: not valid UTF-8 text"),
         ("zone east 1", "x.conf:1: 'zone' must be in quotes if it has a space, not 'east 1'"),
         ("password two words", "x.conf:1: 'password' must be in quotes if it has a space"),
         (
@@ -113,7 +113,7 @@ import Testing
             "x.conf:1: 'appendonly' is a Redis setting that Martlet does not have: every write is "
                 + "logged in 'data-dir'; see 'wal-sync' and 'martletctl backup'"
         ),
-        ("a\0b c", "x.conf: not a text in UTF-8"),
+        ("a\0b c", "x.conf: not valid UTF-8 text"),
     ])
     func `a mistake is told with its place`(text: String, expected: String) {
         #expect(complaint(text) == expected)

@@ -69,7 +69,7 @@ import Testing
         #expect(complaint(store, ["frob": "1"]) == "unknown setting 'frob'")
         #expect(
             complaint(store, ["save": "60 1000"])
-                == "'save' is there for tools made for Redis and cannot be changed")
+                == "'save' exists only for Redis compatibility and cannot be changed")
         #expect(complaint(store, ["save": "", "appendonly": "yes"]) == nil)
     }
 

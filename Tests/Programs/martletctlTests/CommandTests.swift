@@ -407,12 +407,12 @@ import Testing
     @Test func `what is not a node is told from one that is away`() {
         let redis = run("status", replies: "-ERR unknown command\r\n")
         #expect(
-            redis.outcome.complaint == "martletctl: no answer from \(redis.address): not an HTTP "
+            redis.outcome.complaint == "martletctl: no response from \(redis.address): not an HTTP "
                 + "server (is martlet running? use --admin HOST:PORT)\n")
         let away = run("status")
         #expect(
             away.outcome.complaint
-                == "martletctl: no answer from \(away.address): connection refused "
+                == "martletctl: no response from \(away.address): connection refused "
                 + "(is martlet running? use --admin HOST:PORT)\n")
         let silent = run("status", replies: "")
         #expect(silent.outcome.status == .failed)

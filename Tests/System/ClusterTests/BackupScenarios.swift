@@ -222,7 +222,7 @@ extension ClusterScenarios.BackupScenarios {
     @Test func `a backup is refused where it would be lost, and one at a time`() throws {
         let node = try Server.alone()
         let inside = try backUp(node, node.dataDirectory + "/backup")
-        #expect(!inside.isSuccess && inside.errors.contains("would be lost with it"))
+        #expect(!inside.isSuccess && inside.errors.contains("outside the data directory"))
         let relative = try backUp(node, "backup")
         #expect(relative.errors.contains("an absolute path"))
         let folder = try TemporaryFolder()

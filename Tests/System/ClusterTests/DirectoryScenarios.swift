@@ -170,7 +170,7 @@ extension ClusterScenarios.DirectoryScenarios {
             #expect(try founder.call("SET", "key", "2").text?.hasPrefix("CLUSTERDOWN") == true)
             let ready = try founder.get("/ready")
             #expect(ready.status == 503)
-            #expect(ready.body.contains("know this address as one of theirs"))
+            #expect(ready.body.contains("lists this address as a member"))
             try founder.stop()
         }
         #expect(try cluster[1].call("GET", "key") == .bulk("1"))

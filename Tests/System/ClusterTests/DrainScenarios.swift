@@ -135,7 +135,7 @@ extension ClusterScenarios.DrainScenarios {
         let (cluster, client) = try stalledWrite()
         #expect(try cluster[0].call("CONFIG", "SET", "drain-timeout-ms", "50") == .ok)
         #expect(try cluster[0].stop() == .exited(0))
-        #expect(cluster[0].log.contains("drain-timeout-ms has passed"))
+        #expect(cluster[0].log.contains("drain-timeout-ms expired"))
         #expect(try client.receiveToEnd() == [])
     }
 
@@ -194,7 +194,7 @@ extension ClusterScenarios.DrainScenarios {
         }
         kill(pid, SIGTERM)
         #expect(try process.wait() == .exited(0))
-        #expect(node.log.contains("stopped before the start was complete"))
+        #expect(node.log.contains("stopped before startup was complete"))
         node.place.launcher = []
         try node.launch()
         try wait(for: "the next attempt to join") { node.log.contains("a seed has not admitted") }

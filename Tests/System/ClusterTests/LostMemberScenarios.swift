@@ -69,7 +69,7 @@ extension ClusterScenarios.LostMemberScenarios {
         cluster[3].kill()
         let alone = try cluster[1].martletctl("forget", "1")
         #expect(alone.ending == .exited(1))
-        #expect(alone.errors.contains("node 4 did not answer"), "\(alone)")
+        #expect(alone.errors.contains("node 4 did not respond"), "\(alone)")
         let done = try cluster[1].martletctl("forget", "4", "1")
         #expect(done.isSuccess, "\(done)")
         let left = [cluster[1], cluster[2], cluster[4]]

@@ -82,7 +82,7 @@ extension ClusterScenarios.RollbackScenarios {
         try restore(cluster[0], from: folder.path("backups"))
         try cluster[0].start()
         #expect(try cluster[0].call("GET", "key:1") == .bulk("old"))
-        try wait(for: "a warning") { cluster[0].log.contains("purges no tombstones") }
+        try wait(for: "a warning") { cluster[0].log.contains("Tombstone GC is paused") }
         try cluster[1].start()
         try wait(for: "it to wait for the third") {
             try cluster[0].get("/ready").body.contains("waiting for node 3")

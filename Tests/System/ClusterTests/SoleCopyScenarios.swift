@@ -28,7 +28,7 @@ extension ClusterScenarios.SoleCopyScenarios {
     private func joinAndWait(_ cluster: Cluster) throws {
         try cluster.add()
         try wait(for: "the move to be held up", within: .seconds(60), every: 50_000) {
-            cluster[0].log.contains(/moves are waiting.*--recover yes/)
+            cluster[0].log.contains(/rebalancing is blocked.*--recover yes/)
         }
         #expect(try cluster[0].isMoving())
     }

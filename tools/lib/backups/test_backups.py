@@ -457,7 +457,7 @@ class LiveRestores(Case):
             first = pool.submit(node.martletctl, "restore", self.url, "--all", status=1)
             wait_for("the first part", lambda: node.call("LLEN", "list"))
             node.stop()
-            self.assertIn("the restore has failed", first.result())
+            self.assertIn("the restore failed", first.result())
         length = other.call("RPUSH", "list", "own")
         self.assertIn("'list'", other.martletctl("restore", self.url, "--all", status=1))
         self.assertEqual(other.call("LLEN", "list"), length)

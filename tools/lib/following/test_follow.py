@@ -108,7 +108,7 @@ class Migrating(unittest.TestCase):
         line = [DUMP, "cutover", "--spool", self.spool, "--no-fence", *PATIENCE]
         cutover = self.spawn(line, "cutover")
         wait_for("the cut-over", lambda: source.call("INCR", "late") and cutover.poll() is not None)
-        self.assertIn("is still being written", cutover.expect_exit(1))
+        self.assertIn("is still receiving writes", cutover.expect_exit(1))
         with self.assertRaisesRegex(ReplyError, "READONLY"):
             self.nodes[0].call("SET", "k", "v")
 
@@ -497,7 +497,7 @@ class Following(Migrating):
         segments = sorted(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))
         intact = segments[1].read_bytes()
         segments[1].write_bytes(intact[:100] + bytes([intact[100] ^ 1]) + intact[101:])
-        self.assertIn("is damaged", self.follow(source.url).expect_exit(1))
+        self.assertIn("is corrupt", self.follow(source.url).expect_exit(1))
         segments[1].write_bytes(intact)
         # A torn write at the end is fetched again.
         last = max(self.spool.glob("1.1.[0-9]*"), key=lambda path: int(path.suffix[1:]))

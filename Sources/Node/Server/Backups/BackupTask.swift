@@ -36,7 +36,7 @@ final class BackupTask {
     func run() throws(StorageError) {
         switch order.task {
         case .prepare(let name):
-            try requireLevel(for: "a backup of one instant")
+            try requireLevel(for: "a point-in-time backup")
             return try prepare(name)
         case .cut(let members, let region): return try cut(members, in: region)
         case .upload(let name, let cut, let members):

@@ -22,10 +22,10 @@ extension Subcommand {
             plan that copies or drops keys online; 'martletctl transfers' shows the progress, and
             'abort' reverts it. QUORUM and ALL follow the current n.
 
-            mode is ordered (commands on a key are linearizable while all nodes are up), available
-            (no locks: cheaper, but two racing SET NX may both succeed), linearizable (also under
-            faults; a minority refuses commands, and n and the quorums do not apply), or DEFAULT for
-            each node's 'consistency-mode'. Keys enter and leave linearizable mode online, and
+            mode is ordered (linearizable while a majority of a key's primaries takes part),
+            available (no locks: cheaper, but two racing SET NX may both succeed), linearizable
+            (always; a minority refuses commands, and n and the quorums do not apply), or DEFAULT
+            for each node's 'consistency-mode'. Keys enter and leave linearizable mode online, and
             'keyspace list' shows whether that is still in progress.
 
             atomicity says what a transaction on ordered keys does when it cannot be atomic:

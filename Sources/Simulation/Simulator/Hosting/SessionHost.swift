@@ -129,7 +129,7 @@ final class SessionHost: ClientHost {
         let target = cluster.sharding(of: place.node).shard(of: request.key.position)
         guard target != place.shard else { return apply(.requested(request)) }
         guard process.shards[target].inbox.count < cluster.options.mailboxMax else {
-            let text = "too many requests wait for the shard's loop"
+            let text = "the shard's request queue is full"
             return complete(origin, .error("OVERLOADED", .notDone, text))
         }
         cluster.post(.requested(request), to: place.node, shard: target)

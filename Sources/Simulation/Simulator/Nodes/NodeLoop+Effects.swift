@@ -218,7 +218,7 @@ extension NodeLoop {
         let nowNs = now.monotonicNs
         guard nowNs > patienceNs else { return }
         let origins = state.pass.expireReplies(since: nowNs - patienceNs)
-        let text = "the disk lags: the answer could not be stored in time"
+        let text = "the disk is too slow: the answer could not be stored in time"
         for origin in origins { deliver(.error("OVERLOADED", .unknown, text), to: origin) }
     }
 
