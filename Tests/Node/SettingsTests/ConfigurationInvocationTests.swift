@@ -126,7 +126,7 @@ import Testing
         #expect(
             try complaint(["listen": address])
                 == "'listen' is \(address), which other machines can "
-                + "reach, but 'password' is not set: set it, listen on 127.0.0.1, or say "
+                + "reach, but 'password' is not set: set it, listen on 127.0.0.1, or use "
                 + "'protected-mode no'")
         #expect(try complaint(["listen": address, "password": "x"]) == nil)
         #expect(try complaint(["listen": address, "protected-mode": "no"]) == nil)
