@@ -19,7 +19,7 @@ DATA = ["--keys", 100_000, "--value-size", 64]
 WORKLOADS = {
     "SET": ("set", 1), "GET": ("get", 1), "INCR": ("incr", 1), "MSET of 10": ("mset", 1),
     "MGET of 10": ("mget", 1), "SET ×16": ("set", 16), "GET ×16": ("get", 16)}
-FIGURES: dict[str, Callable[[Untyped], float]] = {
+FIGURES: dict[str, Callable[[Untyped], Untyped]] = {
     "Thousand operations a second": lambda result: result.rate / 1000,
     "Median latency in ms": lambda result: result.latency("p50"),
     "p99 latency in ms": lambda result: result.latency("p99"),

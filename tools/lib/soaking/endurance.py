@@ -77,7 +77,7 @@ class Soak:
     def fill_disk(self) -> None:
         """Raises the floor above the free space, since all nodes share the file system."""
         node = self.choose("filling the disk of")
-        node.martletctl("config", "set", "disk-floor", "1000tb")
+        node.martletctl("config", "set", "disk-floor", "1tb")
         wait_for("a full disk", lambda: node.request("GET", "/ready").status == 503)
         time.sleep(random.uniform(5, 20))
         node.martletctl("config", "set", "disk-floor", SETTINGS["disk-floor"])
