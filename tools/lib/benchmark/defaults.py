@@ -59,7 +59,7 @@ def draw(path: Path, names: list[str], figures: dict[str, Rounds]) -> None:
         f"set xrange [-0.6:{len(WORKLOADS) - 0.4}]"]
     for title, rounds in figures.items():
         bars = (f"'-' using 2:3:4:xtic(1) title '{name}'" for name in names)
-        script += [f"set title '{title}'", "plot " + ", ".join(bars)]
+        script += [f"set title '{title} (log scale)'", "plot " + ", ".join(bars)]
         for index in range(len(names)):
             for workload, systems in rounds.items():
                 own = systems[index]

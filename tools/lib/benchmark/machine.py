@@ -22,7 +22,8 @@ def describe(report, programs, settings, directory, repository):
         f" ({directory}), one fsync of 4 KiB takes {fsync_ms(directory):.2f} ms",
         f"Martlet: {version([programs.martlet, '--version'])}, commit {commit(repository)}",
         *([f"Redis: {version([programs.redis, '--version'])}; one node, `appendonly yes`,"
-           " `appendfsync everysec`, `save ''`"] if programs.redis else []),
+           " `appendfsync everysec`, `save ''`, unless a section says otherwise"]
+          if programs.redis else []),
         *([f"etcd: {version([programs.etcd, '--version'])}; three nodes, over gRPC"]
           if programs.etcd else []),
         f"Load: {settings.connections} connections, closed loop",
