@@ -75,6 +75,18 @@ extension ClusterScenarios.DiskFullScenarios {
         #expect(try node.stop() == .exited(0))
     }
 
+    @Test func `a node stops cleanly if space comes back while it stops`() throws {
+        let cluster = try Cluster(nodes: 0)
+        var disk: SmallDisk?
+        let node = try cluster.add { disk = try SmallDisk(of: $0, mebibytes: Self.mebibytes) }
+        try disk?.fill()
+        try waitUntilFull(node)
+        node.process?.signal(SIGTERM)
+        try wait(for: "the node to wait for space") { node.log.contains("for disk space") }
+        try disk?.empty()
+        #expect(try node.process?.wait() == .exited(0))
+    }
+
     @Test func `deletes alone bring a node back`() throws {
         let cluster = try Cluster(nodes: 0)
         let node = try cluster.add { _ = try SmallDisk(of: $0, mebibytes: Self.mebibytes) }

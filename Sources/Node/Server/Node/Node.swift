@@ -420,6 +420,7 @@ public final class Node {
         services.queryWorkers.shutdown()
         services.ingestWorker.shutdown()
         do throws(StorageError) {
+            try waitForSpace()
             try facts.store(trustHorizonMs: horizonMs)
             try services.epochCeiling.end(facts)
             try ShutdownMarker.end(storage)
@@ -429,5 +430,16 @@ public final class Node {
             services.fail("failed to close the database: \(error)")
         }
         log.info("stopped", [:])
+    }
+
+    /// The last measurement may date from a compaction that has freed its space since, and RocksDB
+    /// retries a flush that found no space only every five seconds.
+    private func waitForSpace() throws(StorageError) {
+        guard try storage.checkSpace() == .exhausted else { return }
+        log.warn("waiting up to 10 s for disk space to record the clean shutdown", [:])
+        for _ in 0..<100 {
+            SystemClock.sleep(ms: 100)
+            if try storage.checkSpace() < .exhausted { return }
+        }
     }
 }
