@@ -91,6 +91,8 @@ struct ItemQuery {
     let call: Call
     private let clause: Clause
     private let isNearest: Bool
+    /// Whether its results are ordered by their scores, which the model does not compute.
+    private let isScored: Bool
 
     static func schema(isJSON: Bool) -> [String] {
         let vector = "VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
@@ -124,11 +126,12 @@ struct ItemQuery {
         }
         if random.oneIn(8) { clause = ("*", { _ in true }) }
         (self.clause, limit, isNearest) = (clause, random.pick([1, 2, 10]), random.oneIn(4))
+        isScored = !isNearest && clause.text.contains("@s:") && random.oneIn(2)
         let nearest: [String] = ["PARAMS", "2", "q", IndexedItem.vectors[0].bytes, "SORTBY", "d"]
         let words: [String] =
             isNearest
             ? ["(\(clause.text))=>[KNN \(limit) @v $q AS d]"] + nearest
-            : [clause.text, "SORTBY", "n"]
+            : [clause.text] + (isScored ? [] : ["SORTBY", "n"])
         let options = ["RETURN", "2", "t", "n", "LIMIT", "0", "\(limit)", "DIALECT", "2"]
         call = Call(.plain, [["FT.SEARCH", index] + words + options], startNs: startNs)
     }
@@ -171,6 +174,9 @@ struct ItemQuery {
         // A key that changes may take a place of the page, and even leave it empty.
         let known = results.filter { result in
             !items.contains { $0.key == result.key && $0.item == nil }
+        }
+        if isScored {
+            matches = known.flatMap { result in matches.filter { $0.key == result.key } }
         }
         guard known.count >= min(least, limit - openCount),
             known.map(\.key) == matches.prefix(known.count).map(\.key)
