@@ -445,8 +445,8 @@ let package = Package(
         tests(
             "SimulatorTests",
             [
-                "ControlPlane", "Engine", "Injection", "Membership", "Objects", "Placement", "RESP",
-                "Records", "Simulator",
+                "Causality", "ControlPlane", "Engine", "Essentials", "Injection", "Membership",
+                "Objects", "Placement", "RESP", "Records", "Simulator",
             ]),
         tests("martlet-simTests", ["Platform", "Simulator", "martlet-sim"]),
         tests("PlatformTests", ["Essentials", "Platform", "TLS"]),

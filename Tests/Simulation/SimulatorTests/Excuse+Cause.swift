@@ -52,7 +52,8 @@ extension Excuse {
         case .cachePinned: had(.hungDisk) || options.cacheBytesMax < 1 << 16
         case .possiblyRemoved, .typeOrTTLConflict: plan.hasCollections
         case .siblingRevealed: plan.pipelines != nil
-        case .stagedWrite, .searchTooLong: plan.workloads != nil || hasRegions
+        case .stagedWrite: plan.workloads != nil || hasRegions
+        case .searchTooLong: plan.workloads != nil || hasRegions || plan.hasCollections
         // The commands themselves cause these.
         case .nearDeadline, .weakQuorum, .minorityRead, .ambiguousWrite, .removedWithoutWrite,
             .tooManyWrites, .notModeled, .orderUndecided, .presenceUnknown:

@@ -1,7 +1,10 @@
+import MartletCausality
 import MartletEngine
+import MartletEssentials
 import MartletMembership
 import MartletPlacement
 import MartletRESP
+import MartletRecords
 import Testing
 
 @testable import MartletSimulator
@@ -50,6 +53,26 @@ import Testing
         for part in parts { scene.cluster.outages.note(part, atNs: time * Self.second) }
     }
 
+    /// Stores two concurrent versions of key 0.
+    private func fork(at time: UInt64) {
+        for node: UInt16 in 1...2 {
+            let actor = MartletCausality.Actor(node: NodeNumber(rawValue: node), epochMs: time)
+            var context = CausalContext()
+            context.insert(Dot(actor: actor, counter: 1))
+            scene.forks.noteStored(context, of: group.objectKeys[0], atNs: time * Self.second)
+        }
+    }
+
+    @Test func `an unknown outcome excuses only the calls after a fork of its key`() {
+        fork(at: 5)
+        call("INCR", 0, at: 10, reply: nil)
+        fail(.down(replicas[0]), at: 10)
+        let reads = [call("GET", 0, at: 20), call("GET", 0, at: 40)]
+        #expect(reads.map(excuses.order) == [nil, nil])
+        fork(at: 30)
+        #expect(reads.map(excuses.order) == [nil, .unknownOutcome])
+    }
+
     @Test func `no outage excuses a race at level 5`() {
         let race = [call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
         fail(.slow(replicas[1]), .down(replicas[2]), .link(replicas[0], replicas[1]), at: 10)
@@ -93,6 +116,7 @@ import Testing
         let before = call("GET", 0, at: 5)
         call("INCR", 0, at: 10, reply: nil)
         fail(.down(replicas[0]), at: 10)
+        fork(at: 12)
         call("GET", 0, 2, at: 20)
         let untouched = call("GET", 1, at: 25)
         call("INCR", 0, 1, at: 30)
@@ -103,6 +127,8 @@ import Testing
     @Test mutating func `available keys are excused only for races`() {
         group = KeyGroup(.counters, .available, number: 1, createdNs: 0)
         let calls = [call("INCR", 0, at: 5), call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
+        #expect(calls.map(excuses.order) == [nil, nil, nil])
+        fork(at: 10)
         #expect(calls.map(excuses.order) == [nil, .availableMode, .availableMode])
     }
 
@@ -115,6 +141,10 @@ import Testing
         }
         scene.cluster.absences.noteEnd(of: loop.node, atNs: 12 * Self.second)
         let calls = [5, 10, 15].map { call("GET", 0, at: $0) }
+        #expect(calls.map(excuses.order) == [nil, nil, nil])
+        for time: UInt64 in [5, 10, 15] {
+            scene.fallbacks.note(group.objectKeys[0], atNs: time * Self.second)
+        }
         #expect(calls.map(excuses.order) == [nil, .majorityGone, nil])
     }
 

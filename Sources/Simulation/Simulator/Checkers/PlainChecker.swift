@@ -16,7 +16,8 @@ final class PlainChecker: Checker {
         case .stored(_, let key, let object) where key.bytes.first == StringKey.sharedLetter:
             uncovered.noteStored(object, of: key, atNs: scene.cluster.timeNs)
         case .healed:
-            for key in scene.history.keys where CollectionKey(key) == nil && RegionKey(key) == nil {
+            for key in scene.history.keys where CollectionKey(key) == nil {
+                guard RegionKey(key) == nil || key == HotKey.counterKey else { continue }
                 judge(key, Self.rules(for: key, scene), scene)
             }
         default: break

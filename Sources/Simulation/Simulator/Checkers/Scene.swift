@@ -1,5 +1,6 @@
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletRecords
 
 /// What checkers look at, and where they say what they have found.
@@ -9,9 +10,10 @@ final class Scene {
     var history = History()
     var damage = Damage()
     var losses: LossGuard
-    var fallbacks = FallbackUses()
-    /// Those that have coordinated.
-    var standIns = FallbackUses()
+    /// When fallback nodes have taken part in a request, and when they have coordinated one.
+    var fallbacks = KeyTimes()
+    var standIns = KeyTimes()
+    var forks = Forks()
     var flushes = Flushes()
     var health = Health()
     /// How much of what clients were told was judged, and why the rest was not.
@@ -40,6 +42,8 @@ final class Scene {
         case .submitted(let number): history.note(number, cluster.clients[number])
         case .answered(let number, let reply):
             history.settle(number, reply, atNs: cluster.timeNs)
+        case .stored(_, let key, let object), .hinted(_, let key, let object):
+            forks.noteStored(object.context, of: key, atNs: cluster.timeNs)
         case .damaged(let node, let key, let cause):
             noteDamage(of: key, on: node, cause)
         case .usedFallback(let key, let hasCoordinated):

@@ -14,6 +14,7 @@ final class HotKey {
     private static let purgeMsMax: UInt64 = 30_000
     /// Both have the same slot.
     private static let (counter, deleted) = (RegionKey.hot.name("{q}"), RegionKey.hot.name("{q}d"))
+    static let counterKey = ObjectKey(Array(counter.utf8))
 
     private unowned let scene: Scene
     private var cluster: Cluster { scene.cluster }
@@ -65,7 +66,7 @@ final class HotKey {
 
     /// The counter is the sum of its increments. Call once the replicas are equal.
     func checkSum() {
-        let key = ObjectKey(Array(Self.counter.utf8))
+        let key = Self.counterKey
         let increments = scene.history.operations(on: key).filter {
             $0.name == "INCR" && !$0.isRefused
         }

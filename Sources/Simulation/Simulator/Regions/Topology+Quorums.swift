@@ -74,8 +74,10 @@ extension Scene {
     func hasSeparateQuorums(_ key: ObjectKey) -> Bool {
         guard let layout = cluster.options.regions else { return false }
         let isOfSingleKeys = StringKey(of: key) != nil || CollectionKey(key) != nil
-        guard key.bytes.first == Renewals.letter || isOfSingleKeys && layout.roams(.singleKeys)
-        else { return false }
+        let alwaysRoams =
+            key.bytes.first == Renewals.letter
+            || RegionKey(key).map(RegionKey.sets.contains) == true
+        guard alwaysRoams || isOfSingleKeys && layout.roams(.singleKeys) else { return false }
         return cluster.epochs.contains { $0.isLocal(key) }
     }
 

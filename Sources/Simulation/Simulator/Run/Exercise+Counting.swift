@@ -76,6 +76,7 @@ extension Exercise {
             options.mode == .ordered && options.featureLevel >= .orderedMode
             && 2 * min(quorums.r, quorums.w) > n
             && !["DGET", "DPUT", "DDEL", "DEXPORT"].contains(operation.name)
+            && !scene.hasSeparateQuorums(operation.key)
         let isChecked =
             scene.shares.isOrdered(operation.number)
             || !promisesOrder && scene.shares.isJudged(operation.number)

@@ -1,9 +1,11 @@
 internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletRecords
 
 /// The clients of database 0, whose writes the checkers follow on the replicas.
 final class KeyClients: Workload {
@@ -30,6 +32,7 @@ final class KeyClients: Workload {
     private let plan: Plan
     private var random: SeededRandom
     private var commands: CommandGenerator
+    private var checker: GroupChecker
     private let clients: [Client]
     private let racers: RacingWriters?
     /// Few, so that writes meet.
@@ -39,6 +42,7 @@ final class KeyClients: Workload {
     init(_ scene: Scene, _ plan: Plan, _ random: inout SeededRandom) {
         (self.scene, self.plan, self.random) = (scene, plan, SeededRandom(seed: random.next()))
         commands = CommandGenerator(plan.options, &random)
+        checker = GroupChecker(scene, plan)
         var roles = Array(repeating: Role.strings, count: plan.stringClients)
         if plan.hasCollections { roles += repeatElement(.collections, count: 3) }
         if let own = plan.pipelines { roles += repeatElement(.pipeline(own), count: own.clients) }
@@ -77,7 +81,21 @@ final class KeyClients: Workload {
 
     func endFaults() { racers?.releaseMessages() }
 
+    /// The replies on each `ordered` collection fit one order. `RedisModel` has no short TTLs.
+    func check() {
+        guard plan.options.mode == .ordered else { return }
+        for key in scene.history.keys where CollectionKey(key).map({ $0.use != .mixed }) == true {
+            guard !scene.hasSeparateQuorums(key), !scene.mayBePruned(key) else { continue }
+            let group = KeyGroup(historyOf: key, scene)
+            checker.checkOrder(group, GroupExcuses(group, scene, plan))
+            for call in group.calls where call.isChecked {
+                if let number = call.number { scene.shares.noteOrdered(number) }
+            }
+        }
+    }
+
     func report(to exercise: inout Exercise) {
+        exercise.checks.add(checker.cases)
         exercise.requests.add("in pipelines", pipelinedCount)
     }
 

@@ -15,6 +15,12 @@ final class Call {
         case script, stored
     }
 
+    /// Commands that take several requests, even if they name one key only.
+    private static let compounds = [
+        "MSET", "MGET", "MSETNX", "RENAME", "LMOVE", "BLMOVE", "BLPOP", "SMOVE", "SUNIONSTORE",
+        "ZRANGESTORE",
+    ]
+
     let form: Form
     let commands: [[String]]
     /// The unique string that it writes, if it has one.
@@ -31,6 +37,8 @@ final class Call {
     var wasDelivered = false
     /// The node that its client was connected to.
     var node = 1
+    /// Its number in the `History`, if it is there.
+    var number: UInt64?
     /// Whether it is one of the reads after the recovery.
     var isFinal = false
     /// Whether it got the full check of its mode, without an excuse.
@@ -43,6 +51,19 @@ final class Call {
     /// Whether it needs no reply before its last command, and does not block.
     var mayBePipelined: Bool {
         [.plain, .multi, .script].contains(form) && commands[0][0].first != "B"
+    }
+
+    /// Whether it is one request on one key, which is atomic in every mode.
+    var isOneStep: Bool {
+        commands.count == 1 && form != .watch && !Self.compounds.contains(commands[0][0])
+            && (commands[0][0] != "DEL" || commands[0].count == 2)
+    }
+
+    /// Whether it writes the key whatever it finds.
+    func alwaysWrites(_ key: String) -> Bool {
+        commands.contains {
+            ["SET", "MSET", "INCRBY", "DECRBY", "SADD"].contains($0[0]) && $0.contains(key)
+        }
     }
 
     /// Whether the client may conclude that it has had no effect.

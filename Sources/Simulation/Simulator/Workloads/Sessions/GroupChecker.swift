@@ -118,7 +118,7 @@ struct GroupChecker {
     }
 
     /// One order, consistent with real time, explains all replies.
-    private mutating func checkOrder(_ group: KeyGroup, _ excuses: GroupExcuses) {
+    mutating func checkOrder(_ group: KeyGroup, _ excuses: GroupExcuses) {
         for call in group.calls where call.isAcknowledged {
             if let reason = excuses.order(of: call) {
                 excuse(.strictlySerializable, reason)

@@ -6,8 +6,9 @@ internal import MartletRecords
 
 /// Decides which calls of one `KeyGroup` the faults of a run excuse.
 ///
-/// It looks at when the calls ran and at what the simulator did then, never at their results. An
-/// outage alone excuses nothing: calls that do not race must still see each other.
+/// An excuse depends on when the calls ran and on what the simulator did then, never on their
+/// results. What the replicas have stored can only shorten it. An outage alone excuses nothing:
+/// calls that do not race must still see each other.
 struct GroupExcuses {
     /// What one call has met.
     private struct Exposure {
@@ -34,19 +35,21 @@ struct GroupExcuses {
     private let scene: Scene
     private let plan: Plan
     private let group: KeyGroup
+    private let keys: [ObjectKey]
     /// The nodes that have held each key while the group was in use.
     private var holders: [[Int]] = []
     /// The fewest replicas that its keys have had meanwhile.
     private var replicasMin = 0
-    /// Whether it is in `ordered` mode, and every node has used majorities for it.
-    private var usesMajorities = false
+    /// Whether every node has run at feature level 5 meanwhile.
+    private var hasProposals = false
+    private var usesMajorities: Bool { group.mode == .ordered && hasProposals }
     /// Of the calls that may have run, ascending by their start.
     private var exposures: [Exposure] = []
     /// By key: from when on its value may be a merge that no order of the calls explains.
     private var limits: [(ns: UInt64, excuse: Excuse)?]
 
     init(_ group: KeyGroup, _ scene: Scene, _ plan: Plan) {
-        (self.group, self.scene, self.plan) = (group, scene, plan)
+        (self.group, self.scene, self.plan, keys) = (group, scene, plan, group.objectKeys)
         limits = group.keys.map { _ in nil }
         let (cluster, keys) = (scene.cluster, group.objectKeys)
         let lastNs =
@@ -61,8 +64,7 @@ struct GroupExcuses {
             let all = topologies.flatMap { $0.replicas(of: key).holders }
             return nodes.filter { all.contains(cluster[$0].number) }
         }
-        usesMajorities =
-            group.mode == .ordered && topologies.allSatisfy { $0.featureLevel >= .proposals }
+        hasProposals = topologies.allSatisfy { $0.featureLevel >= .proposals }
         let counts = topologies.map { min($0.n, $0.placement.replicaCount) }
         replicasMin = cluster.options.regions == nil ? counts.min() ?? 1 : scene.health.replicasMin
         exposures = group.calls.filter { !$0.isNotDone }.map { exposure(of: $0, nodes: nodes) }
@@ -94,14 +96,15 @@ struct GroupExcuses {
         let flushNs = scene.flushes.all.first { $0.lastNs >= group.createdNs }?.firstNs
         for key in group.keys.indices {
             limit(key, from: flushNs, .flushed)
+            if let (ns, excuse) = group.limit { limit(key, from: ns, excuse) }
             limit(
                 key, from: lossNs(of: key),
                 group.mode == .linearizable ? .logMajorityLost : .copiesLost)
         }
         let writes = exposures.filter(\.writes)
         for write in writes {
-            guard let excuse = ownExcuse(of: write) else { continue }
-            for key in write.keys { limit(key, from: write.call.startNs, excuse) }
+            guard let (ns, excuse) = ownLimit(of: write) else { continue }
+            for key in write.keys { limit(key, from: ns, excuse) }
         }
         // A write carries an unexplained value to its other keys.
         let transactions = writes.filter { $0.keys.count > 1 }
@@ -124,7 +127,7 @@ struct GroupExcuses {
             $0.hadMajority && $0.timeNs >= group.createdNs ? $0.timeNs : nil
         }
         let disks = scene.damage.firstUnmaskedNs(
-            group.objectKeys[key], durableOnly: plan.options.acknowledgesDurable,
+            keys[key], durableOnly: plan.options.acknowledgesDurable,
             tolerated: (scene.health.replicasMin - 1) / 2)
         return [region, disks].compactMap(\.self).min()
     }
@@ -138,12 +141,42 @@ struct GroupExcuses {
         exposures.filter { $0.writes && $0.races(with: one) }
     }
 
+    /// From when on the call's own excuse applies. Most calls can only break the order by a merge,
+    /// so their excuse waits for a fork of one of their keys.
+    private func ownLimit(of one: Exposure) -> (ns: UInt64, excuse: Excuse)? {
+        guard let excuse = ownExcuse(of: one) else { return nil }
+        let racers = rivals(of: one) + [one]
+        let suspects = group.mode == .available ? racers : [one]
+        guard hasProposals, !suspects.contains(where: breaksOrderWithoutFork) else {
+            return (one.call.startNs, excuse)
+        }
+        let startNs = racers.map(\.call.startNs).min() ?? 0
+        return one.keys.compactMap { scene.forks.times.firstNs(of: keys[$0], from: startNs) }.min()
+            .map { (max($0, one.call.startNs), excuse) }
+    }
+
+    /// A sloppy quorum can miss a version. A transaction can run step by step, or commit long after
+    /// the keys that it has only read were unlocked.
+    private func breaksOrderWithoutFork(_ one: Exposure) -> Bool {
+        let (startNs, endNs) = (one.timeNs.lowerBound, one.timeNs.upperBound)
+        for key in one.keys where scene.fallbacks.contains(keys[key], from: startNs, to: endNs) {
+            return true
+        }
+        let isAtomic = usesMajorities && (!one.lacksMajority || plan.workloads?.isStrict == true)
+        guard isAtomic else { return !one.call.isOneStep }
+        guard one.keys.count > 1, one.call.isUnknown else { return false }
+        return tearing(of: one) != nil
+            || !one.keys.allSatisfy { one.call.alwaysWrites(group.keys[$0]) }
+    }
+
     private func ownExcuse(of one: Exposure) -> Excuse? {
         guard group.mode != .linearizable else { return nil }
         if isBulk(one) { return .bulk }
         if one.lacksMajority { return .majorityGone }
         // A write that has reached a minority can be merged at any later time.
-        if one.writes, one.call.isUnknown, !one.outages.isEmpty { return .unknownOutcome }
+        if one.writes, one.call.isUnknown, !one.outages.isEmpty || group.hasShortTimeouts {
+            return .unknownOutcome
+        }
         let rivals = rivals(of: one)
         guard !rivals.isEmpty else { return nil }
         guard group.mode == .ordered else { return .availableMode }
@@ -162,7 +195,9 @@ struct GroupExcuses {
 
     /// Why the call's reply need not fit one order with the others; nil if it must.
     func order(of call: Call) -> Excuse? {
-        self[call].flatMap { firstLimit(of: $0)?.excuse ?? ownExcuse(of: $0) }
+        guard let one = self[call] else { return nil }
+        if let limit = firstLimit(of: one) { return limit.excuse }
+        return ownLimit(of: one).flatMap { $0.ns <= one.timeNs.upperBound ? $0.excuse : nil }
     }
 
     /// Whether a write that is excused or unacknowledged can still explain the replies of others.

@@ -8,12 +8,13 @@ final class KeyGroup {
     static let database = Database.allCases[1]
     static let shortLifeMs = "80"
     /// Each call with an unknown outcome doubles the search for an order.
-    private static let unknownMax = 8
+    static let unknownMax = 8
     private static let callsMax = 80
 
     let feature: Feature
     let mode: ConsistencyMode
     let keys: [String]
+    private let database: Database
     let createdNs: UInt64
     /// What its clients draw from.
     var requests: [String] = []
@@ -24,10 +25,16 @@ final class KeyGroup {
     var hasExpiredEvent = false
     /// The keys whose eviction a subscriber was told of.
     var evictedKeys: [String] = []
+    /// From when on its own calls keep its order from being checked.
+    var limit: (ns: UInt64, excuse: Excuse)?
+    /// Whether a call can time out in a healthy cluster.
+    private(set) var hasShortTimeouts = false
     private var ticks: UInt64 = 0
 
     init(_ feature: Feature, _ mode: ConsistencyMode, number: Int, createdNs: UInt64) {
         (self.feature, self.mode, self.createdNs) = (feature, mode, createdNs)
+        // Only database 0 has indexes.
+        database = feature == .searches ? .zero : Self.database
         // The keys of some groups share a slot.
         let name = number % 4 == 0 ? "{\(number)}" : "\(number)"
         if feature == .caches {
@@ -42,12 +49,15 @@ final class KeyGroup {
             : (0..<(feature == .searches ? 8 : 3)).map { "\(prefix)\($0)" }
     }
 
+    /// For a collection of `KeyClients`, whose calls need no feature's rules.
+    init(orderedKey key: ObjectKey) {
+        (feature, mode, createdNs, database) = (.sets, .ordered, 0, .zero)
+        (keys, hasShortTimeouts) = ([String(decoding: key.bytes, as: UTF8.self)], true)
+    }
+
     static func prefix(of mode: ConsistencyMode) -> String { "~" + mode.rawValue.prefix(1) }
 
-    /// Only database 0 has indexes.
-    var objectKeys: [ObjectKey] {
-        keys.map { ObjectKey(Array($0.utf8), in: feature == .searches ? .zero : Self.database) }
-    }
+    var objectKeys: [ObjectKey] { keys.map { ObjectKey(Array($0.utf8), in: database) } }
 
     /// See `Call.ticks`.
     func tick() -> UInt64 {

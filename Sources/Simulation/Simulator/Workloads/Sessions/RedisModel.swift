@@ -27,7 +27,7 @@ struct RedisModel: Hashable {
 
     private static let reads = [
         "GET", "MGET", "LLEN", "LRANGE", "SCARD", "SMEMBERS", "HGET", "HLEN", "HVALS", "XLEN",
-        "ZCARD", "ZRANGE", "FENCE", "HKEYS",
+        "ZCARD", "ZRANGE", "FENCE", "HKEYS", "STRLEN",
     ]
 
     static func onlyReads(_ call: Call) -> Bool {
@@ -41,6 +41,7 @@ struct RedisModel: Hashable {
         if keys[0].first?.isShortLived == true, (reply == .null) != (name == "SET") { keys[0] = [] }
         if name == "BLPOP", reply == nil { borrowed += keys[0].prefix(1) }
         if name == "FENCE" { return fence(reply) }
+        if name == "PFADD" || name == "STRLEN" { return estimate(call.commands[0], reply) }
         var expected: [Reply] = []
         // The script that fails does so in its last command, after its write.
         let fails = call.commands.map(\.first) == ["SET", "LPOP"]
@@ -70,11 +71,21 @@ struct RedisModel: Hashable {
         return holder == tokenHolder ? shown == token : shown > token
     }
 
+    /// A HyperLogLog: a new element may leave its registers as they are, and a known one must.
+    private mutating func estimate(_ words: [String], _ reply: Reply?) -> Bool {
+        let (key, isZero) = (words[1], reply == .integer(0))
+        guard words[0] == "PFADD" else { return reply == nil || isZero == self[key].isEmpty }
+        let wasEmpty = self[key].isEmpty
+        let isNew = insert(Element(name: words[2]), into: key) == .integer(1)
+        return reply == nil || (isZero ? !wasEmpty : isNew)
+    }
+
     /// Removes what the server may choose: IDs, and the order of sets.
     private static func normalized(_ reply: Reply, of command: String) -> Reply {
         switch command {
         case "XADD", "DGET": .ok
-        case "SMEMBERS", "HVALS": list(reply.strings.sorted())
+        case "ZINCRBY": if case .double(let score) = reply { .bulk("\(Int(score))") } else { reply }
+        case "SMEMBERS", "HVALS", "HKEYS": list(reply.strings.sorted())
         default: reply
         }
     }
@@ -120,7 +131,7 @@ struct RedisModel: Hashable {
             self[words[2]] = exchange(&self[key], with: [])
             return .ok
         case "LLEN", "SCARD", "HLEN", "XLEN", "ZCARD": return Self.count(self[key].count)
-        case "LRANGE", "SMEMBERS", "ZRANGE": return Self.list(self[key].map(\.name))
+        case "LRANGE", "SMEMBERS", "ZRANGE", "HKEYS": return Self.list(self[key].map(\.name))
         default: return runOnSequence(words) ?? runOnMembers(words)
         }
     }
@@ -131,6 +142,9 @@ struct RedisModel: Hashable {
         switch words[0] {
         case "RPUSH":
             self[key] += words[2...].map { Element(name: $0) }
+            return Self.count(self[key].count)
+        case "LPUSH":
+            self[key].insert(Element(name: words[2]), at: 0)
             return Self.count(self[key].count)
         case "LPOP", "BLPOP", "LMOVE", "BLMOVE":
             guard old != .null else { return .null }
@@ -144,10 +158,11 @@ struct RedisModel: Hashable {
             let excess = max(0, self[key].count - (Int(words[3]) ?? 0))
             self[key].removeFirst(excess)
             return Self.count(excess)
-        case "ZADD":
-            self[key].append(Element(name: words[3], value: words[2]))
-            self[key].sort { Int($0.value) ?? 0 < Int($1.value) ?? 0 }
-            return .integer(1)
+        case "ZADD", "ZINCRBY":
+            let score = words[0] == "ZADD" ? words[2] : "\(sum(words[2], and: words[3], in: key))"
+            let added = insert(Element(name: words[3], value: score), into: key)
+            self[key].sort { (Int($0.value) ?? 0, $0.name) < (Int($1.value) ?? 0, $1.name) }
+            return words[0] == "ZADD" ? added : .bulk(score)
         case "ZPOPMIN":
             guard old != .null else { return .array([]) }
             return .array([old, .bulk(self[key].removeFirst().value)])
@@ -165,7 +180,11 @@ struct RedisModel: Hashable {
         switch words[0] {
         case "SADD": return insert(Element(name: words[2]), into: key)
         case "HSET": return insert(Element(name: words[2], value: words[3]), into: key)
-        case "SREM", "HDEL", "SMOVE":
+        case "HINCRBY":
+            let sum = sum(words[3], and: words[2], in: key)
+            _ = insert(Element(name: words[2], value: "\(sum)"), into: key)
+            return Self.count(sum)
+        case "SREM", "HDEL", "SMOVE", "ZREM", "LREM":
             guard let place else { return .integer(0) }
             let element = self[key].remove(at: place)
             if words[0] == "SMOVE" { _ = insert(element, into: words[2]) }
@@ -183,6 +202,10 @@ struct RedisModel: Hashable {
             return .array([.integer(expired || words[0] == "HEXPIRE" ? 1 : -1)])
         default: fatalError("the model does not know \(words[0])")
         }
+    }
+
+    private func sum(_ amount: String, and member: String, in key: String) -> Int {
+        (Int(amount) ?? 0) + (self[key].first { $0.name == member }.flatMap { Int($0.value) } ?? 0)
     }
 
     private mutating func insert(_ element: Element, into key: String) -> Reply {
