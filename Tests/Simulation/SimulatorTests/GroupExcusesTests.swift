@@ -73,6 +73,12 @@ import Testing
         #expect(reads.map(excuses.order) == [nil, .unknownOutcome])
     }
 
+    @Test mutating func `a bulk command is excused without a fork`() {
+        plan.options.bounds.bulkKeys = 1
+        let reads = [call("MGET", 0, at: 10), call("MGET", 0, 1, at: 20)]
+        #expect(reads.map(excuses.order) == [nil, .bulk])
+    }
+
     @Test func `no outage excuses a race at level 5`() {
         let race = [call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
         fail(.slow(replicas[1]), .down(replicas[2]), .link(replicas[0], replicas[1]), at: 10)

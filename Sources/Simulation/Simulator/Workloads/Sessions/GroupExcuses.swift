@@ -163,7 +163,7 @@ struct GroupExcuses {
             return true
         }
         let isAtomic = usesMajorities && (!one.lacksMajority || plan.workloads?.isStrict == true)
-        guard isAtomic else { return !one.call.isOneStep }
+        guard isAtomic, !isBulk(one) else { return !one.call.isOneStep }
         guard one.keys.count > 1, one.call.isUnknown else { return false }
         return tearing(of: one) != nil
             || !one.keys.allSatisfy { one.call.alwaysWrites(group.keys[$0]) }
