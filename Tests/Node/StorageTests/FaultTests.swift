@@ -164,7 +164,10 @@ enum FullDisk {
     }
 
     static func check(_ condition: Bool, _ message: String) {
-        if !condition { fatalError(message) }
+        // A crash would take the message with it.
+        guard !condition else { return }
+        Issue.record("\(message)")
+        exit(1)
     }
 
     /// Fills the disk until space is low, and returns how many keys that took.
@@ -284,7 +287,12 @@ enum FullDisk {
         let large = Sample.batch(next..<next + 32, valueSize: 4096)
         check(try storage.writeIntoReserve(large) == .diskFull, "a large batch used the reserve")
         let small = Sample.batch(next..<next + 1, valueSize: 4096)
-        check(try storage.writeIntoReserve(small) == .written, "a small batch was refused")
+        // This call never waits, and flushes may still be behind.
+        let deadline = ContinuousClock.now + .seconds(60)
+        while case let result = try storage.writeIntoReserve(small), result != .written {
+            check(result == .wouldStall && .now < deadline, "a small batch was refused")
+            usleep(10_000)
+        }
         next += 1
         try storage.flush()
 
