@@ -48,7 +48,7 @@ class Clients:
                         if self.stop.wait(pause):
                             break
             except ReplyError as error:
-                self.counts[f"errors {str(error).split()[0]}"] += 1
+                self.counts[re.sub(r"\d+", "N", f"errors '{error}'")] += 1
             except OSError:
                 self.counts["failed connections"] += 1
 

@@ -146,7 +146,8 @@ class Soak:
             clients.stop.set()
             for client in running:
                 client.result()
-            self.say(", ".join(f"{n:,} {what}" for what, n in sorted(clients.counts.items())))
+            for what, count in sorted(clients.counts.items()):
+                self.say(f"{count:,} {what}")
             growing = self.report_peaks()
             for node in self.nodes:
                 bank.check(node, clients.bank.acknowledged)
