@@ -39,7 +39,10 @@ public struct Linearizability<State: Hashable> {
         byStart = operations.indices.sorted { operations[$0].startNs < operations[$1].startNs }
     }
 
-    public func check(from initial: State) -> Verdict {
+    /// - Parameter spontaneous: the states that the object can reach by itself, as by an expiry.
+    public func check(
+        from initial: State, spontaneous: (State) -> [State] = { _ in [] }
+    ) -> Verdict {
         // Looked up and never iterated.
         var visited: Set<Point> = []
         var stack = [Point(open: [], next: 0, state: initial)]
@@ -57,6 +60,9 @@ public struct Linearizability<State: Hashable> {
             guard visited.count < Self.pointsMax else { return .undecided }
             if point.next - point.open.count > furthest.done {
                 furthest = (point.next - point.open.count, byStart[due.position])
+            }
+            for state in spontaneous(point.state) {
+                stack.append(Point(open: point.open, next: point.next, state: state))
             }
             for position in point.open.reversed() {
                 guard let state = self[position].apply(point.state) else { continue }

@@ -23,6 +23,12 @@ import Testing
         #expect(Check(history).check(from: 0) == .impossible(at: 0))
     }
 
+    @Test func `a spontaneous change can come between any two operations`() {
+        let history = [add(1, gives: 1, 0, 10), add(1, gives: 1, 11, 15), add(1, gives: 2, 16, 17)]
+        #expect(Check(history).check(from: 0) == .impossible(at: 1))
+        #expect(Check(history).check(from: 0) { _ in [0] } == .linearizable)
+    }
+
     @Test func `two equal replies have no order`() {
         let history = [add(1, gives: 1, 0, 10), add(1, gives: 1, 1, 11)]
         #expect(Check(history).check(from: 0) != .linearizable)

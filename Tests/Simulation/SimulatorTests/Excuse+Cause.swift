@@ -23,7 +23,8 @@ extension Excuse {
                 .powerLoss, .powerLossInPass, .blackout, .blackoutAfterRead, .longAbsence,
                 .diskError)
         return switch self {
-        case .availableMode: plan.workloads?.modes.contains(.available) == true
+        case .availableMode:
+            options.mode == .available || plan.workloads?.modes.contains(.available) == true
         case .orderedUnderFaults, .majorityGone, .tornByFaults, .subscriberUnreachable,
             .hintNotStored, .nodeStalled, .unverifiedReplica:
             disturbs

@@ -891,7 +891,7 @@ extension [Rule] {
         .transactionsAtomic, .strictlySerializable, .locksInTime,
     ]
     fileprivate static let merges: Self = [
-        .hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge,
+        .hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge, .writesMerge,
     ]
     fileprivate static let trees: Self = [.treesMatchData, .equalRoots]
     fileprivate static let indexes: Self = [.indexesMatchData, .queriesExact]

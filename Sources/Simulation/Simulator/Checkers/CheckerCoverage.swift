@@ -3,8 +3,8 @@
 struct CheckerCoverage {
     /// The numbers of the requests that were judged. Looked up and never iterated.
     private var judged: Set<UInt64> = []
-    /// Those whose replies fit one order of all commands on their key.
-    private var ordered: Set<UInt64> = []
+    /// Those that a model of all commands on their key has held to all that their mode promises.
+    private var fullyChecked: Set<UInt64> = []
     /// By what they were judged; a request may count under several.
     private(set) var judgements = Tally()
     private(set) var excuses = Tally()
@@ -18,8 +18,8 @@ struct CheckerCoverage {
         if count > 0 { excuses.add("\(rule.rawValue): \(excuse.rawValue)", count) }
     }
 
-    mutating func noteOrdered(_ number: UInt64) { ordered.insert(number) }
+    mutating func noteFullCheck(_ number: UInt64) { fullyChecked.insert(number) }
 
-    func isOrdered(_ number: UInt64) -> Bool { ordered.contains(number) }
+    func hasFullCheck(_ number: UInt64) -> Bool { fullyChecked.contains(number) }
     func isJudged(_ number: UInt64) -> Bool { judged.contains(number) }
 }

@@ -75,6 +75,8 @@ struct DotLedger {
         resent: Int = 0, actorsMax: Int, _ origin: Origin
     ) {
         var found = 0
+        // First dots of renewed actors, which are stored together with the write after them.
+        var renewals = 0
         var returned = 0
         var staged = 0
         for (key, object) in stores {
@@ -86,6 +88,9 @@ struct DotLedger {
             }
             for dot in newDots(of: node, in: object, key) {
                 found += 1
+                if dot.counter == 2, !isMade(key, Dot(actor: dot.actor, counter: 1)) {
+                    renewals += 1
+                }
                 if hasCutRemoval(key, node), !object.entries.contains(where: { $0.dot == dot }) {
                     returned += 1
                 }
@@ -105,7 +110,7 @@ struct DotLedger {
         // A commit counts as one write, but brings any number of new dots, and stores nothing if
         // its record is here already.
         let expected = hasStagedKeys ? min(writes - staged - resent, stores.count - staged) : writes
-        if found - returned > writes || found + full.count < expected {
+        if found - returned > writes || found + renewals + full.count < expected {
             let keys = stores.map { Text.show($0.key.bytes) }
             violations.append(
                 "node \(node) made \(found) new dots for \(writes) writes: \(keys)")

@@ -85,7 +85,7 @@ final class OrderChecker: Checker {
             let text = "\(operation.text) was answered \(Self.text(reply))"
             return scene.fail(self, "\(text), expected \(Self.text(expected))")
         }
-        scene.shares.noteOrdered(operation.number)
+        scene.shares.noteFullCheck(operation.number)
         state.current = next
         states[operation.key] = state
     }

@@ -44,7 +44,7 @@ final class PlainChecker: Checker {
             switch measure {
             case .ordered, .current, .explained:
                 cases += 1
-                if measure == .ordered { scene.shares.noteOrdered(number) }
+                if measure == .ordered { scene.shares.noteFullCheck(number) }
                 scene.shares.noteJudged(number, by: "\(name), \(measure.name)")
             case .excused(.contexts): break
             case .excused(.unknownCommand), .excused(.mixture): scene.excuse(self, .notModeled)

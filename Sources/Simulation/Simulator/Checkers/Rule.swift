@@ -67,6 +67,7 @@ enum Rule: String, CaseIterable, Sendable {
     case sizeBoundsHold = "size bounds hold"
     case changesReported = "changes reported"
     case strictlySerializable = "strictly serializable"
+    case writesMerge = "concurrent writes merge"
     case regionsSeeWrites = "regions see writes"
     case localKeysServed = "local keys served without the WAN"
     case remoteWritesBounded = "writes to other regions bounded"

@@ -78,7 +78,7 @@ extension Exercise {
             && !["DGET", "DPUT", "DDEL", "DEXPORT"].contains(operation.name)
             && !scene.hasSeparateQuorums(operation.key)
         let isChecked =
-            scene.shares.isOrdered(operation.number)
+            scene.shares.hasFullCheck(operation.number)
             || !promisesOrder && scene.shares.isJudged(operation.number)
                 && scene.flushes.fate(of: operation) != .open && !scene.hasLostQuorum(of: operation)
                 && !scene.mayBePruned(operation.key, sinceNs: operation.startedNs)
@@ -86,5 +86,4 @@ extension Exercise {
         operations.add(name)
         fullyChecked.add(name, isChecked ? 1 : 0)
     }
-
 }

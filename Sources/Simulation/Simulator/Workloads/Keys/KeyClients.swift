@@ -81,15 +81,14 @@ final class KeyClients: Workload {
 
     func endFaults() { racers?.releaseMessages() }
 
-    /// The replies on each `ordered` collection fit one order. `RedisModel` has no short TTLs.
+    /// Holds the replies on each collection to the models, which have no short TTLs.
     func check() {
-        guard plan.options.mode == .ordered else { return }
         for key in scene.history.keys where CollectionKey(key).map({ $0.use != .mixed }) == true {
             guard !scene.hasSeparateQuorums(key), !scene.mayBePruned(key) else { continue }
             let group = KeyGroup(historyOf: key, scene)
-            checker.checkOrder(group, GroupExcuses(group, scene, plan))
+            checker.checkReplies(group, GroupExcuses(group, scene, plan))
             for call in group.calls where call.isChecked {
-                if let number = call.number { scene.shares.noteOrdered(number) }
+                if let number = call.number { scene.shares.noteFullCheck(number) }
             }
         }
     }

@@ -4,10 +4,9 @@ internal import MartletRESP
 internal import MartletRecords
 
 extension KeyGroup {
-    /// The commands of `KeyClients` on one `ordered` collection, so that `GroupChecker` can search
-    /// for their order.
+    /// The commands of `KeyClients` on one collection, for `GroupChecker`.
     convenience init(historyOf key: ObjectKey, _ scene: Scene) {
-        self.init(orderedKey: key)
+        self.init(key: key, scene.cluster.options.mode)
         let replicas = scene.quorumSize(of: key)
         var unknownCount = 0
         for operation in scene.history.operations(on: key) {

@@ -66,6 +66,17 @@ final class Call {
         }
     }
 
+    /// The reply of each command; nil if it has none, or an error instead.
+    var replies: [Reply]? {
+        guard let reply = end?.reply, !reply.isError else { return nil }
+        if [.plain, .once, .onPrimaries].contains(form) { return [reply] }
+        guard case .array(let parts) = reply, parts.count == commands.count else { return nil }
+        return parts
+    }
+
+    /// Whether the models know its commands. Jobs and queries have checks of their own.
+    var isModeled: Bool { !["DUMP", "FT.SEARCH", Queries.command].contains(commands[0][0]) }
+
     /// Whether the client may conclude that it has had no effect.
     var isNotDone: Bool { end?.reply == .nullArray || end?.reply.errorLine?.outcome == .notDone }
 

@@ -5,14 +5,17 @@ internal import MartletRESP
 /// Clients publish on one channel, also from transactions and in pipelines. Others subscribe to it
 /// or to a pattern, on any node.
 ///
-/// A message arrives at most once, and never if it was not done. In a healthy cluster it reaches
-/// every subscriber, after those that were answered or pipelined before it.
+/// A message arrives at most once, and never if it was not done. Between two healthy nodes it
+/// reaches every subscriber, after those that were answered or pipelined before it.
 final class Channels: Routine {
     private final class Subscription {
+        let node: Int
         var received: [String] = []
         var confirmedNs = UInt64.max
         /// When its connection was last seen open.
         var openNs: UInt64 = 0
+
+        init(node: Int) { self.node = node }
     }
 
     private struct Message {
@@ -69,9 +72,9 @@ final class Channels: Routine {
         let client = subscribers[index]
         if random.oneIn(100) { client.disconnect() }
         if !client.isReady, !client.isBusy { current[index] = nil }
-        guard client.connect(&random) else { return }
+        guard client.connect(&random), let node = client.node else { return }
         if let subscription = current[index] { return subscription.openNs = cluster.timeNs }
-        let subscription = Subscription()
+        let subscription = Subscription(node: node)
         current[index] = subscription
         client.subscribe(
             to: index == 0 ? "n*" : "news", by: index == 0 ? "PSUBSCRIBE" : "SUBSCRIBE",
@@ -115,17 +118,15 @@ final class Channels: Routine {
             }
             guard call.isAcknowledged, let endNs = call.end?.ns else { continue }
             let dueNs = endNs + Self.deliveryNs
-            // Publishers reach only the subscribers of their own region for certain.
-            let nodes = cluster.nodes.map(\.index).filter {
-                cluster.region(of: $0) == cluster.region(of: call.node)
-            }
-            call.isChecked = scene.isCalm(during: call.startNs...dueNs, among: nodes)
+            call.isChecked = true
             for subscription in message.audience where dueNs < subscription.openNs {
                 let defect = defect(of: number, in: subscription.received)
+                let isCalm = scene.isCalm(
+                    during: call.startNs...dueNs, among: [call.node, subscription.node])
+                if !isCalm { call.isChecked = false }
                 checker.check(
                     .messagesArrive, holds: defect == nil,
-                    unless: call.isChecked ? nil : .subscriberUnreachable,
-                    "\(call.text) \(defect ?? "")")
+                    unless: isCalm ? nil : .subscriberUnreachable, "\(call.text) \(defect ?? "")")
             }
         }
     }

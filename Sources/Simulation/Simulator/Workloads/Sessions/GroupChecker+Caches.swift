@@ -12,7 +12,7 @@ extension GroupChecker {
                 call.isNotDone ? .refusalsHold : mustStay ? .onlyCachesEvict : .evictedKeysStayAway
             guard call.isNotDone || (mustStay ? call.isAcknowledged : isEvicted) else { continue }
             cases.add(rule.rawValue)
-            call.isChecked = loss(of: call, in: group) == nil
+            if loss(of: call, in: group) == nil { call.isChecked = true }
             guard exists != (rule == .onlyCachesEvict) else { continue }
             if !call.isNotDone, let reason = loss(of: call, in: group) {
                 excuse(rule, reason)

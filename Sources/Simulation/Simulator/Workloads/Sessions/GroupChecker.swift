@@ -1,6 +1,5 @@
 internal import MartletEngine
 internal import MartletEssentials
-internal import MartletHistories
 internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
@@ -14,7 +13,7 @@ struct GroupChecker {
     var cases = Tally()
     /// The acknowledged calls, and those of them for which an order was found.
     private(set) var acknowledged = 0
-    private(set) var ordered = 0
+    var ordered = 0
 
     init(_ scene: Scene, _ plan: Plan) { (self.scene, self.plan) = (scene, plan) }
 
@@ -22,20 +21,21 @@ struct GroupChecker {
         let excuses = GroupExcuses(group, scene, plan)
         switch group.feature {
         case .leases: return checkLease(group, excuses)
-        case .jobs: return checkJobs(group)
-        case .caches: return checkCache(group)
+        case .jobs: checkJobs(group)
+        case .caches: checkCache(group)
         case .fieldTTLs: return checkFields(group, excuses)
         case .backlogs: return checkBacklog(group)
-        // Their routines check them.
-        case .channels, .searches: return
+        // Its routine checks it.
+        case .channels: return
         case .queues: checkElements(group)
         case .pairs: checkPairs(group, excuses)
         case .transfers: checkSums(group, excuses)
         case .counters: checkIncrements(group, excuses)
         default: break
         }
-        acknowledged += group.calls.count(where: \.isAcknowledged)
-        checkOrder(group, excuses)
+        acknowledged += group.calls.count { $0.isAcknowledged && $0.isModeled }
+        checkReplies(group, excuses)
+        guard ![.jobs, .caches, .searches].contains(group.feature) else { return }
         checkRefusals(group)
         if plan.workloads?.isRoomy == true { checkProgress(group) }
         for backup in backups { check(backup, group, excuses) }
@@ -114,41 +114,6 @@ struct GroupChecker {
                 Int($0.rawValue)
             }
             return scene.health.majorityLostNs(of: holders, scene.damage) != nil
-        }
-    }
-
-    /// One order, consistent with real time, explains all replies.
-    mutating func checkOrder(_ group: KeyGroup, _ excuses: GroupExcuses) {
-        for call in group.calls where call.isAcknowledged {
-            if let reason = excuses.order(of: call) {
-                excuse(.strictlySerializable, reason)
-            } else {
-                call.isChecked = true
-            }
-        }
-        let calls = group.calls.filter { $0.isChecked || excuses.mayBeSeen($0) }
-        var operations = calls.map { call in
-            let end = call.isChecked ? call.end : nil
-            return Linearizability<RedisModel>.Operation(
-                startNs: call.ticks.start, endNs: end == nil ? nil : call.ticks.end
-            ) {
-                var model = $0
-                return model.run(call, reply: end?.reply) ? model : nil
-            }
-        }
-        for call in calls where call.end == nil && call.commands[0][0] == "BLPOP" {
-            operations.append(.init(startNs: call.ticks.start, endNs: nil) { $0.reinserting() })
-        }
-        let count = calls.count(where: \.isChecked)
-        switch Linearizability(operations).check(from: RedisModel()) {
-        case .linearizable:
-            cases.add(Rule.strictlySerializable.rawValue, count)
-            ordered += count
-        case .undecided:
-            for call in calls { call.isChecked = false }
-            excuse(.strictlySerializable, .searchTooLong, count: count)
-        case .impossible(let index):
-            scene.fail(.strictlySerializable, "no order explains \(calls[index].text)")
         }
     }
 

@@ -47,6 +47,8 @@ struct GroupExcuses {
     private var exposures: [Exposure] = []
     /// By key: from when on its value may be a merge that no order of the calls explains.
     private var limits: [(ns: UInt64, excuse: Excuse)?]
+    /// By key: from when on it may lack acknowledged writes.
+    private var losses: [(ns: UInt64, excuse: Excuse)?] = []
 
     init(_ group: KeyGroup, _ scene: Scene, _ plan: Plan) {
         (self.group, self.scene, self.plan, keys) = (group, scene, plan, group.objectKeys)
@@ -67,7 +69,9 @@ struct GroupExcuses {
         hasProposals = topologies.allSatisfy { $0.featureLevel >= .proposals }
         let counts = topologies.map { min($0.n, $0.placement.replicaCount) }
         replicasMin = cluster.options.regions == nil ? counts.min() ?? 1 : scene.health.replicasMin
-        exposures = group.calls.filter { !$0.isNotDone }.map { exposure(of: $0, nodes: nodes) }
+        exposures = group.calls.filter { !$0.isNotDone && $0.isModeled }.map {
+            exposure(of: $0, nodes: nodes)
+        }
         findLimits()
     }
 
@@ -100,6 +104,11 @@ struct GroupExcuses {
             limit(
                 key, from: lossNs(of: key),
                 group.mode == .linearizable ? .logMajorityLost : .copiesLost)
+        }
+        losses = limits
+        // An eviction is a write of which no client is told.
+        for key in group.evictableKeys.indices {
+            limit(key, from: scene.forks.times.firstNs(of: keys[key], from: 0), .unknownOutcome)
         }
         let writes = exposures.filter(\.writes)
         for write in writes {
@@ -158,15 +167,19 @@ struct GroupExcuses {
     /// A sloppy quorum can miss a version. A transaction can run step by step, or commit long after
     /// the keys that it has only read were unlocked.
     private func breaksOrderWithoutFork(_ one: Exposure) -> Bool {
-        let (startNs, endNs) = (one.timeNs.lowerBound, one.timeNs.upperBound)
-        for key in one.keys where scene.fallbacks.contains(keys[key], from: startNs, to: endNs) {
-            return true
-        }
+        guard !usesFallbacks(one) else { return true }
         let isAtomic = usesMajorities && (!one.lacksMajority || plan.workloads?.isStrict == true)
         guard isAtomic, !isBulk(one) else { return !one.call.isOneStep }
         guard one.keys.count > 1, one.call.isUnknown else { return false }
         return tearing(of: one) != nil
             || !one.keys.allSatisfy { one.call.alwaysWrites(group.keys[$0]) }
+    }
+
+    private func usesFallbacks(_ one: Exposure) -> Bool {
+        one.keys.contains {
+            scene.fallbacks.contains(
+                keys[$0], from: one.timeNs.lowerBound, to: one.timeNs.upperBound)
+        }
     }
 
     private func ownExcuse(of one: Exposure) -> Excuse? {
@@ -221,6 +234,26 @@ struct GroupExcuses {
         }
         guard one.races(with: other) else { return nil }
         return ownExcuse(of: one) ?? ownExcuse(of: other)
+    }
+
+    // MARK: Merges
+
+    /// Why the call's reply need not be a merge of the writes either; nil if it must.
+    func merge(of call: Call) -> Excuse? {
+        guard let one = self[call] else { return nil }
+        let excuse = one.keys.compactMap { losses[$0] }.first { $0.ns <= one.timeNs.upperBound }
+        return excuse?.excuse
+            ?? (one.keys.contains { scene.mayBePruned(keys[$0]) } ? .contextPruned : nil)
+    }
+
+    /// Whether the call's quorums were majorities of its keys' primaries.
+    func usesMajority(_ call: Call) -> Bool {
+        self[call].map { !usesFallbacks($0) } ?? false
+    }
+
+    /// Whether the call's mode promises it more than a merge.
+    func promisesOrder(_ call: Call) -> Bool {
+        group.mode != .available && self[call]?.lacksMajority != true
     }
 
     // MARK: Atomicity

@@ -50,14 +50,18 @@ final class KeyGroup {
     }
 
     /// For a collection of `KeyClients`, whose calls need no feature's rules.
-    init(orderedKey key: ObjectKey) {
-        (feature, mode, createdNs, database) = (.sets, .ordered, 0, .zero)
+    init(key: ObjectKey, _ mode: ConsistencyMode) {
+        (feature, self.mode, createdNs, database) = (.sets, mode, 0, .zero)
         (keys, hasShortTimeouts) = ([String(decoding: key.bytes, as: UTF8.self)], true)
     }
 
     static func prefix(of mode: ConsistencyMode) -> String { "~" + mode.rawValue.prefix(1) }
 
     var objectKeys: [ObjectKey] { keys.map { ObjectKey(Array($0.utf8), in: database) } }
+
+    var evictableKeys: [String] {
+        feature == .caches && mode != .linearizable ? Array(keys[..<2]) : []
+    }
 
     /// See `Call.ticks`.
     func tick() -> UInt64 {

@@ -10,8 +10,8 @@ struct RedisModel: Hashable {
         var isShortLived = false
     }
 
-    /// The elements of each key of a group. A string is one element.
-    private var keys = [[Element]](repeating: [], count: 3)
+    /// The elements of each key that exists. A string is one element.
+    private var keys: [String: [Element]] = [:]
 
     /// The latest fencing token that was shown, and whose it is.
     private var token: Int64 = 0
@@ -21,13 +21,13 @@ struct RedisModel: Hashable {
     private var borrowed: [Element] = []
 
     private subscript(key: String) -> [Element] {
-        get { keys[key.last?.wholeNumberValue ?? 0] }
-        set { keys[key.last?.wholeNumberValue ?? 0] = newValue }
+        get { keys[key] ?? [] }
+        set { keys[key] = newValue.isEmpty ? nil : newValue }
     }
 
     private static let reads = [
         "GET", "MGET", "LLEN", "LRANGE", "SCARD", "SMEMBERS", "HGET", "HLEN", "HVALS", "XLEN",
-        "ZCARD", "ZRANGE", "FENCE", "HKEYS", "STRLEN",
+        "ZCARD", "ZRANGE", "FENCE", "HKEYS", "STRLEN", "EXISTS", "TOUCH",
     ]
 
     static func onlyReads(_ call: Call) -> Bool {
@@ -36,36 +36,53 @@ struct RedisModel: Hashable {
 
     /// Runs a call. Returns whether it can have this reply; any will do for nil.
     mutating func run(_ call: Call, reply: Reply?) -> Bool {
-        let name = call.commands[0][0]
+        let (name, key) = (call.commands[0][0], call.commands[0][1])
         // A reply that shows a lock as free makes it so for good.
-        if keys[0].first?.isShortLived == true, (reply == .null) != (name == "SET") { keys[0] = [] }
-        if name == "BLPOP", reply == nil { borrowed += keys[0].prefix(1) }
-        if name == "FENCE" { return fence(reply) }
+        if self[key].first?.isShortLived == true, (reply == .null) != (name == "SET") {
+            self[key] = []
+        }
+        if name == "BLPOP", reply == nil { borrowed += self[Self.source(of: call)].prefix(1) }
+        if name == "FENCE" { return fence(key, reply) }
         if name == "PFADD" || name == "STRLEN" { return estimate(call.commands[0], reply) }
         var expected: [Reply] = []
         // The script that fails does so in its last command, after its write.
         let fails = call.commands.map(\.first) == ["SET", "LPOP"]
-        for words in call.commands.dropLast(fails ? 1 : 0) {
-            expected.append(run(words.map { CommandScripts.resolve($0, expected) }))
+        let replies = reply == nil ? [] : call.replies ?? []
+        for (index, words) in call.commands.dropLast(fails ? 1 : 0).enumerated() {
+            // `SPOP` takes the member that its reply shows.
+            if words[0] == "SPOP", index < replies.count,
+                let place = self[words[1]].firstIndex(where: { .bulk($0.name) == replies[index] })
+            {
+                expected.append(.bulk(self[words[1]].remove(at: place).name))
+            } else {
+                expected.append(run(words.map { CommandScripts.resolve($0, expected) }))
+            }
         }
         guard let reply else { return true }
         guard !fails else { return reply.isError }
-        var replies = [reply]
-        if call.commands.count > 1, case .array(let parts) = reply { replies = parts }
         return zip(replies, call.commands).map { Self.normalized($0, of: $1[0]) } == expected
     }
 
-    func reinserting() -> RedisModel? {
+    /// Of `BLPOP`'s two keys, the first is always empty.
+    private static func source(of pop: Call) -> String { pop.commands[0].dropLast().last ?? "" }
+
+    func reinserting(after pop: Call) -> RedisModel? {
         var model = self
         guard let element = model.borrowed.popLast() else { return nil }
-        model.keys[0].insert(element, at: 0)
+        model[Self.source(of: pop)].insert(element, at: 0)
         return model
     }
 
+    /// Nil if the key does not exist.
+    func evicting(_ key: String) -> RedisModel? {
+        var model = self
+        return model.keys.removeValue(forKey: key) == nil ? nil : model
+    }
+
     /// Each holder of a lock has one token, which is greater than all earlier ones.
-    private mutating func fence(_ reply: Reply?) -> Bool {
-        guard case .integer(let shown) = reply, let holder = keys[0].first?.name else {
-            return reply == .null && keys[0].isEmpty
+    private mutating func fence(_ key: String, _ reply: Reply?) -> Bool {
+        guard case .integer(let shown) = reply, let holder = self[key].first?.name else {
+            return reply == .null && self[key].isEmpty
         }
         defer { (token, tokenHolder) = (shown, holder) }
         return holder == tokenHolder ? shown == token : shown > token
@@ -124,6 +141,8 @@ struct RedisModel: Hashable {
             return old
         case "DEL":
             return Self.count(words.dropFirst().count { !exchange(&self[$0], with: []).isEmpty })
+        // Nothing follows a `PEXPIRE` on its key.
+        case "EXISTS", "TOUCH", "PEXPIRE": return .integer(old == .null ? 0 : 1)
         case "PERSIST":
             return .integer(old != .null && exchange(&self[key][0].expires, with: false) ? 1 : 0)
         case "RENAME" where old == .null: return .error("ERR no such key")
@@ -146,7 +165,7 @@ struct RedisModel: Hashable {
         case "LPUSH":
             self[key].insert(Element(name: words[2]), at: 0)
             return Self.count(self[key].count)
-        case "LPOP", "BLPOP", "LMOVE", "BLMOVE":
+        case "LPOP", "BLPOP", "SPOP", "LMOVE", "BLMOVE":
             guard old != .null else { return .null }
             let element = self[key].removeFirst()
             if words[0].hasSuffix("MOVE") { self[words[2]].append(element) }
@@ -178,7 +197,12 @@ struct RedisModel: Hashable {
         let key = words[1]
         let place = self[key].firstIndex { $0.name == words.last }
         switch words[0] {
-        case "SADD": return insert(Element(name: words[2]), into: key)
+        case "SADD":
+            return Self.count(
+                words[2...].count { insert(Element(name: $0), into: key) != .integer(0) })
+        case "JSON.MERGE":
+            self[key] = [Element(name: "")]
+            return .ok
         case "HSET": return insert(Element(name: words[2], value: words[3]), into: key)
         case "HINCRBY":
             let sum = sum(words[3], and: words[2], in: key)
