@@ -408,7 +408,7 @@ extension ControlPlane {
                 + "reached): try again"
         }
         return "no majority of the voters can be reached: \(heard) of \(count); "
-            + "the topology cannot change now, but data is still served"
+            + "the topology cannot change now"
     }
 }
 

@@ -64,7 +64,9 @@ public struct QuorumLoss: Hashable, Sendable, CustomStringConvertible {
                 }
                 guard let lost else { continue }
                 count += 1
-                example = "\(lost.text) needs \(new.needed(lost, of: will.count)) of \(will.count)"
+                example =
+                    "\(lost.text) would need \(new.needed(lost, of: will.count)) replicas, of "
+                    + "which \(will.count { !down.contains($0) }) can be reached"
                 nodes.formUnion(will.filter(down.contains))
                 break
             }
@@ -72,8 +74,7 @@ public struct QuorumLoss: Hashable, Sendable, CustomStringConvertible {
         guard count > 0 else { return nil }
         self.nodes = nodes.sorted()
         consequence =
-            "\(count) of \(partitioning.count) partitions would lose their quorum (\(example) "
-            + "replicas)"
+            "\(count) of \(partitioning.count) partitions would lose their quorum (\(example))"
     }
 
     /// The same of the majority that topology changes need.

@@ -35,8 +35,8 @@ extension Topology {
     mutating func split(into count: Int) throws(TopologyRefusal) {
         guard Partitioning.isValid(count: count), count >= partitioning.count else {
             throw .shapeInvalid(
-                "partitions can be split but not merged: their number must be a power of two "
-                    + "from \(partitioning.count) to \(Partitioning.countMax)")
+                "the number of partitions can only grow, and must be a power of two from "
+                    + "\(partitioning.count) to \(Partitioning.countMax), not \(count)")
         }
         guard count > partitioning.count else { return }
         split(into: partitioning.split(into: count), since: epoch + 1)

@@ -59,7 +59,9 @@ public struct WaitReport: Hashable, Sendable {
 extension WaitReport {
     /// Everything that is being waited for. Empty for a cluster at rest.
     public static func all(in topology: Topology, _ known: Circumstances) -> [WaitReport] {
-        guard topology.isMoving else { return topology.members.filter(\.isLost).map(lost) }
+        guard topology.isMoving else {
+            return lost(topology.members.filter(\.isLost).map(\.number))
+        }
         var waits = [operatorWait(topology, known)].compactMap(\.self)
         if !known.hasLeader { waits.append(noLeader) }
         waits += topology.awaitedMembers.filter(known.down.contains).map { down($0, topology) }
@@ -105,11 +107,15 @@ extension WaitReport {
         reason: .noLeader, node: nil, message: "the cluster has no leader to advance the plan",
         remedy: "start a majority of the voters, or see 'martletctl help recover' if they are lost")
 
-    private static func lost(_ member: Member) -> WaitReport {
-        WaitReport(
-            reason: .memberLost, node: member.number,
-            message: "node \(member.number) is lost, and its replicas have not been replaced",
-            remedy: "run 'martletctl forget \(member.number)'")
+    /// They are forgotten together, so that no replica is assigned to another of them.
+    private static func lost(_ nodes: [NodeNumber]) -> [WaitReport] {
+        let numbers = nodes.map(\.description).joined(separator: " ")
+        return nodes.map {
+            WaitReport(
+                reason: .memberLost, node: $0,
+                message: "node \($0) is lost, and its replicas have not been replaced",
+                remedy: "run 'martletctl forget \(numbers)'")
+        }
     }
 
     private static func down(_ node: NodeNumber, _ topology: Topology) -> WaitReport {

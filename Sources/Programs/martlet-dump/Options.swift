@@ -139,7 +139,7 @@ struct Options {
             if words.first == "mirror" { throw .usage("'mirror' needs one URL") }
             throw .usage(
                 "expected 'export', 'import', 'import-users' or 'list', and a file; or 'follow', "
-                    + "'verify' or 'cutover'")
+                    + "'verify', 'cutover' or 'mirror'")
         }
         self.action = action
         path = words[1]

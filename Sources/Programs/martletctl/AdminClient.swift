@@ -48,7 +48,7 @@ struct AdminClient {
             guard !error.isAboutTLS else { throw .failed("TLS with \(address) failed: \(error)") }
             throw .failed(
                 "no response from \(address): \(error) "
-                    + "(is martlet running? use --admin HOST:PORT)")
+                    + "(is martlet running, and is this its admin port? use --admin HOST:PORT)")
         }
         switch response.status {
         case 200..<300: return response.body

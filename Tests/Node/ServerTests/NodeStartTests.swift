@@ -112,7 +112,7 @@ extension ProcessTests {
                 server = try TestServer.martlet(directory: home)
                 let status = try AdminPort(server).get("/v1/status")
                 #expect(status["node"]?["unclean_starts"]?.integer == expected)
-                #expect(server.log.contains("recovered after a"))
+                #expect(server.log.contains("clean shutdown"))
             }
             #expect(try server.client().run("GET", "k") == .bulk(Array("v".utf8)))
         }

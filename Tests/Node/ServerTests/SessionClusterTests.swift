@@ -147,8 +147,7 @@ extension ProcessTests {
             #expect(
                 try client.run("FLUSHALL").text?.hasSuffix(
                     "no majority of the voters can be reached: 1 of 2; "
-                        + "the topology cannot change now, but data is still served "
-                        + "[outcome=unknown]") == true)
+                        + "the topology cannot change now [outcome=unknown]") == true)
         }
 
         @Test func `READONLY and READWRITE change nothing`() throws {

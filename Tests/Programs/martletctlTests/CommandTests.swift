@@ -408,12 +408,13 @@ import Testing
         let redis = run("status", replies: "-ERR unknown command\r\n")
         #expect(
             redis.outcome.complaint == "martletctl: no response from \(redis.address): not an HTTP "
-                + "server (is martlet running? use --admin HOST:PORT)\n")
+                + "server (is martlet running, and is this its admin port? use --admin HOST:PORT)\n"
+        )
         let away = run("status")
         #expect(
             away.outcome.complaint
                 == "martletctl: no response from \(away.address): connection refused "
-                + "(is martlet running? use --admin HOST:PORT)\n")
+                + "(is martlet running, and is this its admin port? use --admin HOST:PORT)\n")
         let silent = run("status", replies: "")
         #expect(silent.outcome.status == .failed)
         let broken = run("status", replies: FakeNode.reply("{"))

@@ -197,7 +197,9 @@ extension ClusterScenarios.DrainScenarios {
         #expect(node.log.contains("stopped before startup was complete"))
         node.place.launcher = []
         try node.launch()
-        try wait(for: "the next attempt to join") { node.log.contains("a seed has not admitted") }
+        try wait(for: "the next attempt to join") {
+            node.log.contains("waiting to join the cluster")
+        }
         #expect(!node.log.contains("unclean shutdown"))
     }
 }

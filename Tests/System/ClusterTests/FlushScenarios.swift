@@ -98,6 +98,6 @@ extension ClusterScenarios.FlushScenarios {
             return replies.filter(\.isError)
         }
         #expect(errors.flatMap { $0 } == [])
-        for node in cluster.nodes { #expect(!node.log.contains("lost some of its own writes")) }
+        for node in cluster.nodes { #expect(!node.log.contains("may lack writes that it")) }
     }
 }

@@ -178,7 +178,7 @@ extension ClusterScenarios.StartScenarios {
             atPath: first.dataDirectory, withIntermediateDirectories: true)
         try first.launch()
         try wait(for: "the node to ask the other") {
-            first.log.contains("a seed has not admitted this node yet")
+            first.log.contains("waiting to join the cluster")
         }
         #expect(try first.get("/ready").status == 503)
         #expect(!first.log.contains("bootstrapped"))

@@ -72,8 +72,8 @@ public final class BackupCut {
                 let absent = replicas.filter { active.contains($0) && !present.contains($0) }
                 guard !absent.isEmpty, 2 * replicas.count(where: present.contains) <= replicas.count
                 else { continue }
-                return "some keys have no majority of their replicas without node "
-                    + absent.sorted().map { "\($0.rawValue)" }.joined(separator: ", ")
+                return "a backup needs a majority of each key's replicas, and so needs "
+                    + absent.sorted().named
             }
         }
         return nil

@@ -49,7 +49,7 @@ extension SessionEvent {
                 "closed a client: the rest of a streamed reply cannot be read", ["client": client])
         case .notAtomic(let reason):
             log.info(
-                "a command or MULTI block on ordered keys was not atomic",
+                "a command or MULTI block on ordered keys cannot be atomic: trying it key by key",
                 ["client": client, "reason": .text(reason)])
         case .orphanFailed(let error):
             log.warn(

@@ -266,7 +266,7 @@ extension Node {
                 "recovered after an unclean shutdown",
                 ["unclean_starts": .integer(Int(clamping: past.uncleanStarts))])
         } else if past.topology != nil {
-            log.info("recovered after a clean shutdown", [:])
+            log.info("opened the data directory after a clean shutdown", [:])
         } else {
             log.info("the data directory is new", ["id": .describing(past.nodeID)])
         }

@@ -62,9 +62,9 @@ extension Node {
         let seeds = try JoinList(configuration, sockets)
         guard !seeds.isFounder else {
             throw StartFailure(
-                "\(configuration.dataDirectory): does not record which member this node is: name "
-                    + "another member with 'join'; if this was the only node, also set "
-                    + "'found yes'")
+                "the data directory \(configuration.dataDirectory) is empty or has lost this "
+                    + "node's identity: name another member with 'join'; if this was the only "
+                    + "node, also set 'found yes'")
         }
         var random = SeededRandom.fromSystem()
         let description = describe(configuration, sockets, id: UniqueID(using: &random))

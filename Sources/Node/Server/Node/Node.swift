@@ -113,9 +113,7 @@ public final class Node {
         }
         let doubts = configuration.doubts(topology, as: number)
         guard !doubts.isEmpty else { return }
-        log.warn(
-            "configuration warning",
-            ["doubts": .text(doubts.joined(separator: "; "))])
+        log.warn("configuration warning", ["reason": .text(doubts.joined(separator: "; "))])
     }
 
     /// Serves until SIGTERM, SIGINT or SHUTDOWN, then ends in order.

@@ -66,7 +66,7 @@ extension NodeServices: ControlServices {
         epochCeiling.note(reachedMs: horizonMs)
         guard hasForgotten else { return }
         log.warn(
-            "this node has lost some of its own writes; it continues with new actor IDs",
+            "this node's disk may lack writes that it has coordinated; it uses new actor IDs",
             ["horizon_ms": .integer(Int(horizonMs))])
     }
 }

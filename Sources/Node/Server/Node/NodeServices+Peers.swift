@@ -98,8 +98,8 @@ extension NodeServices: PeerServices {
         guard let topology = try facts.topology() else { return }
         try facts.noteGaps(topology)
         log.warn(
-            "the data directory was rolled back to an earlier state; its partitions are not "
-                + "served until they have been compared with the other replicas", [:])
+            "the data directory was emptied or rolled back to an earlier state; its partitions "
+                + "are not served until they have been compared with the other replicas", [:])
         for mailbox in mailboxes {
             mailbox.send(
                 .call {

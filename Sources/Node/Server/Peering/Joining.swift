@@ -105,7 +105,7 @@ struct Joining {
                     (reason, mayFound) = (words, false)
                     Pause.milliseconds(deferralMs)
                     deferralMs = min(2 * deferralMs, Self.deferralMsMax)
-                case .new: reason = JoiningPort.refusal
+                case .new: reason = "that node has not joined a cluster yet"
                 case .down(let words):
                     reason = words
                     if rule == .ifAllAreNew { mayFound = false }
@@ -117,7 +117,7 @@ struct Joining {
                 noteWait("\(seed): \(reason)")
                 if reasons.updateValue(reason, forKey: seed) != reason {
                     log.warn(
-                        "a seed has not admitted this node yet; retrying",
+                        "waiting to join the cluster",
                         ["address": .describing(seed), "reason": .text(reason)])
                 }
             }

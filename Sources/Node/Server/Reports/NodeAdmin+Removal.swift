@@ -42,8 +42,10 @@ extension NodeAdmin {
         }
         if let reason = answer {
             let isStuck = try consensus()?.leader == nil && removal == .forget
-            throw .refused(
-                isStuck ? reason + ". If a majority is lost, see martletctl help recover" : reason)
+            let advice =
+                ". If a majority of the voters is lost, or was restored from backups and cannot "
+                + "vote yet, see 'martletctl help recover'"
+            throw .refused(isStuck ? reason + advice : reason)
         }
         report.isMade = true
         report.epoch = services.reachability.current.topology.epoch

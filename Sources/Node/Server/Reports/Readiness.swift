@@ -119,8 +119,12 @@ struct Readiness {
     private static func absence(_ state: Reachability.State, as node: NodeNumber?) -> String? {
         guard let node else { return nil }
         let down = state.down(besides: node)
-        let absent = state.topology.activeMembers.map(\.number).filter(down.contains)
-        return absent.isEmpty ? nil : "waiting for \(absent.named): \(absent.startOrForget)"
+        let members = state.topology.activeMembers.map(\.number)
+        let absent = members.filter(down.contains)
+        guard !absent.isEmpty else { return nil }
+        let hasMajority = 2 * absent.count < members.count
+        return "waiting for \(absent.named): \(absent.startOrForget)"
+            + (hasMajority ? "" : " (without a majority, see 'martletctl help recover' first)")
     }
 
     private var clientObstacle: String? {

@@ -9,7 +9,7 @@ extension Shard {
         switch notice {
         case .delivered(let target, let records, let left):
             services.log.info(
-                "delivered hints to a member",
+                "delivered the hints that were kept for a member",
                 [
                     "node": .integer(Int(target.rawValue)), "shard": .integer(index),
                     "hints": .integer(records), "left": .integer(left),

@@ -60,7 +60,7 @@ extension Subcommand {
                     let reports = run.stop()
                     return asJSON
                         ? BackupText.json(reports)
-                        : "Stopped at \(Figures.plural(reports.count, "node")).\n"
+                        : "Asked \(Figures.plural(reports.count, "node")) to cancel operations.\n"
                 }
             }
         })

@@ -240,8 +240,8 @@ private enum KeyspaceText {
         let scopes = RegionText.scopeChange(report)
         guard let stage = report["mode_change"]?.string else { return scopes }
         return scopes
-            + "Keys are changing their mode (\(Table.printable(stage))). This needs every member, "
-            + "and is complete when 'martletctl keyspace list' no longer shows it.\n"
+            + "Keys are changing their mode (stage: \(Table.printable(stage))). This needs every "
+            + "member, and is complete when 'martletctl keyspace list' no longer shows it.\n"
     }
 
     private static func plan(_ report: JSON) -> String {

@@ -69,7 +69,7 @@ enum RemovalText {
         if invocation.words.contains("--plan") {
             return try invocation.show("\(path)?\(query)") { report in
                 let obstacle = report["obstacle"]?.string.map { "Blocked: \($0).\n" }
-                return describe(report, "Planned:")
+                return "Dry run: nothing was changed.\n" + describe(report, "Affected:")
                     + (obstacle ?? "Nothing blocks this change, as far as this node knows.\n")
             }
         }
