@@ -10,7 +10,8 @@ internal import MartletReplication
 /// that rounds cannot deadlock. Each grant shows the replica's copy. The locks only make
 /// coordinators take turns: a round may restart at any time, and never goes on without them.
 extension Coordination {
-    /// How long a round on a global key keeps its place, behind rounds that each cross the WAN.
+    /// How long a round on a global key keeps its place, behind rounds that each cross the WAN. No
+    /// round waits longer for a lock.
     static let globalRoundMs: UInt32 = 10_000
 
     /// Whether the key's rounds lock a majority, and its writes are proposals.

@@ -42,6 +42,13 @@ extension Coordination {
             guard let round = reads.rounds[id], let lane = queues[round.queue].waiting.first else {
                 continue
             }
+            // A replica that answers probes may have lost the request, whatever the timeout is.
+            if round.isAwaitingLocks,
+                context.now.monotonicNs - round.startedNs >= UInt64(Self.globalRoundMs) * 1_000_000
+            {
+                failRead(id, nil, &store, &context)
+                continue
+            }
             var stalled = PlaceSet()
             var silent = round.isAwaitingLocks ? round.locks.requested : PlaceSet()
             for place in 0..<round.replicas.primaries
