@@ -193,7 +193,7 @@ class AbsentMembers(Case):
             self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
         self.assertNotIn("has prepared a transaction", nodes[0].log)
         nodes[1].kill()
-        self.expect_failure("no majority", nodes[0], "backup", self.url)
+        self.expect_failure("needs a majority", nodes[0], "backup", self.url)
         bank.check(self.restored(), promised)
 
     def test_a_member_whose_disk_hangs_is_left_out(self):
