@@ -64,7 +64,7 @@ import Testing
     }
 
     @Test(arguments: [
-        (TopologyChange.split(partitions: 64), "not merged"),
+        (TopologyChange.split(partitions: 64), "can only grow"),
         (.split(partitions: 192), "power of two from 128 to 16384"),
         (.split(partitions: 32_768), "power of two"),
         (.replicate(n: 0), "n must be 1 to 9"),
