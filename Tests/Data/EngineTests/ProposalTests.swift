@@ -424,6 +424,32 @@ private enum CounterExamples {
         #expect(stage.cluster[node].disk.records[ObjectKey(Array("s2".utf8))] != nil)
     }
 
+    @Test func `a read behind a write ignores the stalled coordinator that both have left`() throws
+    {
+        let stage = try StagedCluster(nodes: 4)
+        let replicas = stage.test.replicas("k")
+        let origin = stage.nodes.filter { !replicas.contains($0) }[0]
+        func forwardTarget(among nodes: [Int]) -> Int? {
+            stage.cluster.network.held.first {
+                nodes.contains($0.to)
+                    && $0.messages.contains { if case .forward = $0 { true } else { false } }
+            }?.to
+        }
+        try stage.test.ask("SET k old", at: origin)
+        stage.hold(from: [origin], to: replicas)
+        let client = try stage.send("SET k new; GET k", at: origin)
+        let stalled = try #require(forwardTarget(among: replicas))
+        let others = replicas.filter { $0 != stalled }
+        for _ in 0..<2000 where forwardTarget(among: others) == nil {
+            stage.pass(from: [origin], to: others)
+        }
+        try #require(forwardTarget(among: others) != nil)
+        stage.release(from: [origin], to: [stalled])
+        stage.cluster.wait(ms: 50)
+        stage.releaseAll()
+        #expect(try stage.test.replies(client).map(\.summary) == ["OK", "new"])
+    }
+
     @Test func `KEYS passes over a hung node`() throws {
         let test = try SessionCluster(nodes: 5) { $0.hasDetectors = false }
         try test.ask("SET k v")

@@ -26,15 +26,18 @@ final class ForwardingChecker: Checker {
         let dots = ledger.dots(of: value, operation.key)
         // A coordinator may write again, above what it did not know of at first.
         guard let first = dots.first else { return }
-        if operation.isRefused { return checkStored(value, ofRefused: operation, scene) }
+        // A proposal that no replica has stored, as after its coordinator's crash, has not run.
+        let stored = dots.filter { ledger.unstored[operation.key]?.contains($0) != true }
+        guard !operation.isRefused else {
+            if !stored.isEmpty { checkStored(value, ofRefused: operation, scene) }
+            return
+        }
         // Clients with pipelines also write again what is there, by APPEND and the like: those are
         // judged by what they read.
         guard StringKey(of: operation.key) != nil else {
             return scene.excuse(self, .ambiguousWrite)
         }
         cases += 1
-        // A proposal that no replica has stored, as after its coordinator's crash, has not run.
-        let stored = dots.filter { ledger.unstored[operation.key]?.contains($0) != true }
         for (earlier, later) in zip(stored, stored.dropFirst())
         where earlier.actor.node != later.actor.node {
             guard !ledger.hasFlush(between: earlier, and: later, of: operation.key) else {

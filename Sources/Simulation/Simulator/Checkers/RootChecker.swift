@@ -36,7 +36,9 @@ final class RootChecker: Checker {
                 else { continue }
                 cases += 1
                 guard one.root != other.root else { continue }
-                scene.fail(self, "partition \(partition) at \(one.name) and \(other.name)")
+                let names = shared.map { Text.show($0.bytes) }.sorted()
+                scene.fail(
+                    self, "partition \(partition) at \(one.name) and \(other.name), with \(names)")
             }
         }
     }
