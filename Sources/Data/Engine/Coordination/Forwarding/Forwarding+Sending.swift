@@ -274,8 +274,11 @@ extension Forwarding {
         _ = requests.update(number) { $0 = forward }
         // A hedged read is still in flight at another node.
         guard forward.last == nil else { return nil }
-        // With a new ID, a duplicate of this refusal cannot refuse the next attempt.
-        if refusal != nil, let recalled = requests.remove(number) {
+        // With a new ID, a duplicate of this refusal cannot refuse the next attempt. Nor can a
+        // read's late reply answer it, which may lack a write that was refused before it.
+        if refusal != nil || command.request.operation.kind == .read,
+            let recalled = requests.remove(number)
+        {
             queues.setForward(requests.insert(recalled), of: id)
         }
         return id
