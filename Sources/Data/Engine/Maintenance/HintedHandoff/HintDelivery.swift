@@ -38,7 +38,7 @@ struct HintDelivery: Sendable {
     static let remoteWindowBytesMax = 12 * chunkMax.bytesMax
     /// The pause doubles with each failure, so that a target that refuses everything is left alone.
     private static let pauseNsMin: UInt64 = 250_000_000
-    private static let pauseNsMax: UInt64 = 30_000_000_000
+    private static let pauseNsMax: UInt64 = 8_000_000_000
 
     let target: NodeNumber
     var isRunning = false
