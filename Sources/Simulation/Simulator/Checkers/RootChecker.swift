@@ -36,9 +36,13 @@ final class RootChecker: Checker {
                 else { continue }
                 cases += 1
                 guard one.root != other.root else { continue }
-                let names = shared.map { Text.show($0.bytes) }.sorted()
+                let records = shared.map { key in
+                    let copies = [first, second].map { cluster[$0].disk.records[key] ?? [] }
+                    return "\(Text.show(key.bytes)) is \(copies.map { Text.show($0) })"
+                }
                 scene.fail(
-                    self, "partition \(partition) at \(one.name) and \(other.name), with \(names)")
+                    self,
+                    "partition \(partition) at \(one.name) and \(other.name): \(records.sorted())")
             }
         }
     }
