@@ -81,6 +81,13 @@ import Testing
         #expect([20, 30].map { allows("LPOP k", at: $0, .bulk("a")) } == [true, false])
     }
 
+    @Test mutating func `entries of a stream count once for each ID`() {
+        for (value, id) in [("a", "1-0"), ("b", "1-0"), ("c", "1-1")] {
+            run("XADD k * f \(value)", at: 10, .bulk(id))
+        }
+        #expect([1, 2].map { allows("XLEN k", .integer($0)) } == [false, true])
+    }
+
     @Test mutating func `a sloppy quorum may miss a write`() {
         run("SADD k a", at: 10, .integer(1))
         usesMajorities = false

@@ -120,7 +120,9 @@ struct CommandMeaning {
             let (name, value) = words[0] == "HSET" ? (words[2], last) : (last, words[2])
             if let number { claim(.has(name, number == 0)) }
             write(.add(name, value: value))
-        case "XADD", "JSON.MERGE": write(.add(last, value: nil))
+        // Concurrent entries with the same ID count as one.
+        case "XADD": write(.add(reply?.summary ?? last, value: nil))
+        case "JSON.MERGE": write(.add(last, value: nil))
         case "PFADD": write(.add(last, value: nil), isCertain: number == 1)
         case "HEXPIRE", "HPERSIST":
             if let reply { claim(.has(last, reply != .array([.integer(-2)]))) }
