@@ -7,7 +7,6 @@ extension KeyGroup {
     /// The commands of `KeyClients` on one collection, for `GroupChecker`.
     convenience init(historyOf key: ObjectKey, _ scene: Scene) {
         self.init(key: key, scene.cluster.options.mode)
-        let replicas = scene.quorumSize(of: key)
         var unknownCount = 0
         for operation in scene.history.operations(on: key) {
             guard operation.name != "DEXPORT", operation.name != "DUMP" else { continue }
@@ -22,7 +21,9 @@ extension KeyGroup {
             (call.node, call.number) = (operation.node, operation.number)
             calls.append(call)
             if operation.isWriteOfUnknownOutcome { unknownCount += 1 }
-            let quorums = operation.consistency.bounded(by: replicas)
+            // The key may have had more replicas than it has in the end.
+            let replicas = scene.cluster.epochs.replicaCounts(of: key, since: operation).upperBound
+            let quorums = operation.consistency.among(replicas).bounded(by: replicas)
             guard limit == nil, !operation.isRefused else { continue }
             if 2 * min(quorums.r, quorums.w) <= replicas {
                 limit = (operation.startedNs, .weakQuorum)
