@@ -75,8 +75,9 @@ final class FaultMaker: Workload {
     }
 
     func endFaults() {
-        endAll()
+        // Ending a stall may answer a read, which must not start another fault.
         ambushes.end()
+        endAll()
         readDamagedAnew()
     }
 
