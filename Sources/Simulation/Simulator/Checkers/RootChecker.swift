@@ -36,13 +36,12 @@ final class RootChecker: Checker {
                 else { continue }
                 cases += 1
                 guard one.root != other.root else { continue }
-                let records = shared.map { key in
-                    let copies = [first, second].map { cluster[$0].disk.records[key] ?? [] }
-                    return "\(Text.show(key.bytes)) is \(copies.map { Text.show($0) })"
+                let records = keys.map { key in
+                    let copies = [first, second].map { cluster.text(key, on: $0) }
+                    return "\(Text.show(key.bytes)) at \(copies.joined(separator: ", "))"
                 }
-                scene.fail(
-                    self,
-                    "partition \(partition) at \(one.name) and \(other.name): \(records.sorted())")
+                let lines = [one, other].map { "\($0.name) has \($0.sum)" } + records.sorted()
+                scene.fail(self, "partition \(partition): \(lines.joined(separator: "; "))")
             }
         }
     }
@@ -50,7 +49,8 @@ final class RootChecker: Checker {
     private struct Copy {
         let name: String
         let objects: [Object]
-        let root: UInt64
+        let sum: KeySum
+        var root: UInt64 { sum.mark(salt: 0, isLeaf: false) }
 
         /// Nil while the node counts what it holds, or has stores on their way to the disk.
         init?(
@@ -66,7 +66,7 @@ final class RootChecker: Checker {
                 return nil
             }
             name = cluster[node].name
-            root = sum.mark(salt: 0, isLeaf: false)
+            self.sum = sum
             objects = keys.map { key in
                 let record = cluster[node].disk.records[key] ?? []
                 var object = (try? Object(decoding: record)) ?? Object()

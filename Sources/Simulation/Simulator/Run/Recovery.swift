@@ -40,6 +40,8 @@ struct Recovery {
         cluster.wait(ms: max(errorMs + UInt64(CommandGenerator.ttlMsMax), Self.overloadMs))
         if isUnverifiedAlone { cluster.wait(ms: Self.listeningMs) }
         guard comesToRest() else { return }
+        // A delayed proposal may have changed the placement after its operator had finished.
+        if let topology = cluster.epochs.newest { cluster.follow(topology) }
         // A write that was just acknowledged may still be on its way to other replicas.
         cluster.wait(ms: 100)
         guard deliversHints() else { return }
