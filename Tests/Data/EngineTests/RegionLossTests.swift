@@ -234,6 +234,23 @@ import Testing
 
     // MARK: The backlog
 
+    @Test func `a reply that waits for a region does not hold up hints`() throws {
+        let test = try makeCluster([3, 3]) { $0.consistency.timeoutMs = 30_000 }
+        cut(test, around: 1, isSilent: true)
+        // Both keys are in one partition, so one shard coordinates both writes.
+        _ = try test.send("SET qe{a} v")
+        test.cluster.wait(ms: 50)
+        #expect(try test.ask("SET ql{a} v") == .ok)
+        test.cluster.wait(ms: 50)
+        test.cluster.wideArea?.silentRegion = nil
+        func copies() -> Int {
+            ["qe{a}", "ql{a}"].count { test.cluster.known(ObjectKey(Array($0.utf8)), by: 4) != nil }
+        }
+        test.cluster.wait(ms: 1000)
+        try #require(copies() == 0)
+        #expect(test.cluster.wait(msMax: 6000) { copies() == 2 })
+    }
+
     @Test func `the backlog counts writes to a large collection`() throws {
         let test = try makeCluster([3, 3]) {
             ($0.bounds.inlineCells, $0.comparesTrees) = (1, true)

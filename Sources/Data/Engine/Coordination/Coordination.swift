@@ -421,11 +421,7 @@ extension Coordination: InFlightRequests {
     func isWriting(in positions: ClosedRange<Position>, startedNs: UInt64) -> Bool {
         if injected(.purgesHeldKeys) { return false }
         // It may yet become a hint.
-        if let oldest = remoteWrites.oldestID.flatMap({ remoteWrites[$0] }),
-            oldest.sentNs <= startedNs
-        {
-            return true
-        }
+        if let sentNs = remoteWrites.oldestSentNs, sentNs <= startedNs { return true }
         return writes.rounds.least {
             $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
         }

@@ -227,7 +227,8 @@ extension Coordination {
         for origin in recipients.origins { rejectForQuorum(origin, error, &context) }
     }
 
-    /// Times out waits, and turns the oldest writes into hints if they cannot be acknowledged.
+    /// Times out waits, and turns the oldest writes into hints if they cannot be acknowledged. A
+    /// reply goes on waiting until its own deadline.
     mutating func tickRegions(_ context: inout ShardContext) {
         guard !remoteWrites.isEmpty || !remoteWrites.waiting.isEmpty else { return }
         let nowNs = context.now.monotonicNs
@@ -241,8 +242,7 @@ extension Coordination {
             if remoteWrites[id]?.wait != nil { remoteWrites.waiting.append(id) }
         }
         for _ in 0..<max(1, context.settings.endingsMax / 2) {
-            guard let id = remoteWrites.oldestID, let entry = remoteWrites[id], entry.wait == nil
-            else { return }
+            guard let id = remoteWrites.oldestID, let entry = remoteWrites[id] else { return }
             let isLate = nowNs >= entry.sentNs + UInt64(RemoteWrites.timeoutMs) * 1_000_000
             guard isLate || !entry.pending.contains(where: context.routing.canReach) else { return }
             for node in entry.pending {

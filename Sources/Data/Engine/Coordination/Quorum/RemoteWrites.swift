@@ -37,9 +37,10 @@ struct RemoteWrites: Sendable {
     /// Many times any round trip. A replica that is slower gets its writes as hints.
     static let timeoutMs: UInt32 = 4000
 
-    /// By the ID of the write's round. Looked up, never iterated.
+    /// By the ID of the write's round. Iterated only through `all`.
     private var entries: [UInt64: Entry] = [:]
-    /// The IDs in the order of sending. The first has an entry; later ones may have ended.
+    /// The IDs of undelivered writes in the order of sending. The first has `pending` replicas;
+    /// later ones may have none left.
     private var order = FIFO<UInt64>()
     /// The IDs of the entries that have a `wait`; some may have lost it since.
     var waiting: [UInt64] = []
@@ -49,8 +50,9 @@ struct RemoteWrites: Sendable {
     var commandCount = 0
     private var lastSerial: UInt64 = 0
 
-    @inline(__always) var isEmpty: Bool { order.isEmpty }
-    /// Includes those that have ended behind an older one, so that it bounds the memory.
+    @inline(__always) var isEmpty: Bool { entries.isEmpty }
+    /// Of undelivered writes. Includes those that have ended behind an older one, so that it bounds
+    /// the memory.
     var count: Int { order.count }
     var oldestID: UInt64? { order.first }
 
@@ -62,13 +64,14 @@ struct RemoteWrites: Sendable {
         }
     }
 
+    /// When the oldest entry was sent; nil if there is none.
+    var oldestSentNs: UInt64? {
+        (waiting + [oldestID].compactMap(\.self)).compactMap { entries[$0]?.sentNs }.min()
+    }
+
     /// In the order of sending. Visits every entry.
     var all: [(id: UInt64, entry: Entry)] {
-        var (ids, all) = (order, [(id: UInt64, entry: Entry)]())
-        while let id = ids.popFirst() {
-            if let entry = entries[id] { all.append((id, entry)) }
-        }
-        return all
+        entries.map { ($0, $1) }.sorted { ($0.entry.sentNs, $0.id) < ($1.entry.sentNs, $1.id) }
     }
 
     subscript(id: UInt64) -> Entry? { entries[id] }
@@ -82,7 +85,7 @@ struct RemoteWrites: Sendable {
     mutating func insert(_ entry: Entry, id: UInt64) {
         bytes += entry.record.count
         if entry.wait != nil { waiting.append(id) }
-        order.append(id)
+        if !entry.pending.isEmpty { order.append(id) }
         invariant(entries.updateValue(entry, forKey: id) == nil, "a write was sent twice")
     }
 
@@ -91,9 +94,12 @@ struct RemoteWrites: Sendable {
     mutating func update<Result>(_ id: UInt64, _ change: (inout Entry) -> Result) -> Result? {
         guard let index = entries.index(forKey: id) else { return nil }
         let result = change(&entries.values[index])
-        if entries.values[index].pending.isEmpty, entries.values[index].wait == nil {
+        guard entries.values[index].pending.isEmpty else { return result }
+        if entries.values[index].wait == nil {
             bytes -= entries.remove(at: index).value.record.count
-            while let first = order.first, entries[first] == nil { _ = order.popFirst() }
+        }
+        while let first = order.first, entries[first]?.pending.isEmpty ?? true {
+            _ = order.popFirst()
         }
         return result
     }
