@@ -26,10 +26,9 @@ final class StampChecker: Checker {
     /// Looked up and never iterated.
     private var latest: [Holding: Stamps] = [:]
     /// The node's own dots in its last store. Looked up and never iterated.
-    private var known: [Holding: [Dot]] = [:]
+    private var known: [Holding: Set<Dot>] = [:]
     /// By node: the common time of its last store. Looked up and never iterated.
     private var storedMs: [Int: UInt64] = [:]
-    private static let dotsMax = 8
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
@@ -73,7 +72,7 @@ final class StampChecker: Checker {
                 "\(Text.show(key.bytes)): \(scene.cluster[node].name) stamps \(entry.dot) "
                     + "\(entry.stamp), and had \(before)")
         }
-        known[holding] = own.map(\.dot).suffix(Self.dotsMax)
+        known[holding] = Set(own.map(\.dot))
         // What the disk had counts for as long as it is there: clocks may have gone back between
         // two lives, and a client's context replaces what its coordinator does not know.
         if isSettled { stamps = Stamps() }
