@@ -71,7 +71,7 @@ struct RemoteWrites: Sendable {
 
     /// In the order of sending. Visits every entry.
     var all: [(id: UInt64, entry: Entry)] {
-        entries.map { ($0, $1) }.sorted { ($0.entry.sentNs, $0.id) < ($1.entry.sentNs, $1.id) }
+        entries.sorted { ($0.value.sentNs, $0.key) < ($1.value.sentNs, $1.key) }.map { ($0, $1) }
     }
 
     subscript(id: UInt64) -> Entry? { entries[id] }
