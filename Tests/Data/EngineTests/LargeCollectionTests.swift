@@ -48,6 +48,22 @@ import Testing
         #expect(fetchedBytes < 8000)
     }
 
+    @Test func `a request for cells that gets no response is repeated`() throws {
+        let queue = try QueueCluster(nodes: 3)
+        let cluster = queue.cluster
+        cluster.drainAndStop(3)
+        try queue.push(20..<40, at: 1)
+        cluster[3].fetchDelayMs = 60_000
+        cluster.start(3)
+        try queue.push(40..<60, at: 1)
+        cluster.wait(ms: 500)
+        let key = ObjectKey(Array("q".utf8))
+        #expect(cluster.held(key, by: 3) != cluster.held(key, by: 1))
+        cluster[3].fetchDelayMs = 0
+        cluster.wait(ms: 3000)
+        #expect(cluster.held(key, by: 3) == cluster.held(key, by: 1))
+    }
+
     @Test func `a lost cell record is repaired, and is not taken for a removal`() {
         restart(3) { cluster[3].disk.loseCell(of: key) }
         #expect(ask("SCARD big", at: 3) == .integer(5000))

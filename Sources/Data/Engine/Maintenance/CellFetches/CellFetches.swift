@@ -1,5 +1,6 @@
 internal import MartletCausality
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
@@ -31,10 +32,16 @@ struct CellFetches: MaintenanceJob {
         let source: CellSource
         var stage: Stage
         var repair: CopiedRepair?
+        /// Of the request in flight.
+        var query: [UInt8] = []
+        var sentNs: UInt64 = 0
+        var repeatNs = UInt64.max
     }
 
     /// Below feature level 4 the response may be the whole collection.
     private static let timeoutNs: UInt64 = 20_000_000_000
+    /// From that level on responses are short, so a request is repeated in case it was lost.
+    private static let firstRepeatNs: UInt64 = 1_000_000_000
     /// The sketch of fewer cells is too small to be worth a round trip.
     private static let sketchedAtOnceMax = 1024
     /// Clients may be waiting for a short copy.
@@ -87,7 +94,6 @@ struct CellFetches: MaintenanceJob {
     private mutating func send(
         _ fetch: Fetch, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let (key, node) = (fetch.source.key, fetch.source.node)
         var (query, hold): ([UInt8]?, Hold) = (nil, .none)
         switch fetch.stage {
         case .query(let own, let hasSketch): query = CellQuery(own, withSketch: hasSketch).encoded()
@@ -98,10 +104,22 @@ struct CellFetches: MaintenanceJob {
             )
         }
         guard let query else { return finish(fetch, nil, &store, &context) }
+        var fetch = fetch
+        (fetch.query, fetch.sentNs) = (query, context.now.monotonicNs)
+        if context.routing.featureLevel >= .pagedCollections {
+            fetch.repeatNs = fetch.sentNs + Self.firstRepeatNs
+        }
         let id = fetches.issue(
-            fetch, to: [node], deadlineNs: context.now.monotonicNs + Self.timeoutNs)
+            fetch, to: [fetch.source.node], deadlineNs: fetch.sentNs + Self.timeoutNs)
+        Self.request(fetch, id: id, after: hold, &context)
+    }
+
+    private static func request(
+        _ fetch: Fetch, id: UInt64, after hold: Hold, _ context: inout ShardContext
+    ) {
+        let key = fetch.source.key
         context.send(
-            .cellsWanted(id: id, key: PeerKey(key), query: query), to: node,
+            .cellsWanted(id: id, key: PeerKey(key), query: fetch.query), to: fetch.source.node,
             about: context.routing.replicas(of: key), after: hold)
     }
 
@@ -189,8 +207,12 @@ struct CellFetches: MaintenanceJob {
     }
 
     mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        for entry in fetches.expire(context.now.monotonicNs) {
-            finish(entry.pending, nil, &store, &context)
+        let nowNs = context.now.monotonicNs
+        for entry in fetches.expire(nowNs) { finish(entry.pending, nil, &store, &context) }
+        for entry in fetches.entries where entry.pending.repeatNs <= nowNs {
+            fetches.update(entry.id) { $0.repeatNs = nowNs + (nowNs - $0.sentNs) }
+            Self.request(
+                entry.pending, id: entry.id, after: context.batches.holdForStores, &context)
         }
     }
 
