@@ -43,7 +43,7 @@ extension DataPlane {
 
     /// Writes to other regions for which no reply waits. Visits every write in flight.
     package var lingeringRemoteWrites: Int {
-        coordination.remoteWrites.all.count { $0.entry.wait == nil }
+        coordination.remoteWrites.undelivered.count { $0.wait == nil }
     }
 
     /// One for each member of another region. Visits every write in flight.
@@ -65,7 +65,7 @@ extension DataPlane {
             }
             return backlog
         }
-        for (_, entry) in coordination.remoteWrites.all {
+        for entry in coordination.remoteWrites.undelivered {
             let ageMs = (now.monotonicNs - min(now.monotonicNs, entry.sentNs)) / 1_000_000
             for index in entry.pending.compactMap(nodes.firstIndex) {
                 backlogs[index].records += 1

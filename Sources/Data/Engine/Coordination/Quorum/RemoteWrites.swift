@@ -74,6 +74,15 @@ struct RemoteWrites: Sendable {
         entries.sorted { ($0.value.sentNs, $0.key) < ($1.value.sentNs, $1.key) }.map { ($0, $1) }
     }
 
+    /// Those that have `pending` replicas. Unlike `all`, it needs no sort.
+    var undelivered: [Entry] {
+        var (ids, found) = (order, [Entry]())
+        while let id = ids.popFirst() {
+            if let entry = entries[id], !entry.pending.isEmpty { found.append(entry) }
+        }
+        return found
+    }
+
     subscript(id: UInt64) -> Entry? { entries[id] }
 
     /// The ID for an entry that has no round.
