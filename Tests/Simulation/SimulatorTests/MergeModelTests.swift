@@ -53,6 +53,14 @@ import Testing
         #expect(allowed("", "b", "c", "bc", "ac", "abc") == ["c", "bc"])
     }
 
+    @Test mutating func `a rename keeps its source only if another write interrupts it`() {
+        run("SADD k a", at: 10, .integer(1))
+        run("RENAME k other", at: 20, .ok)
+        #expect(allowed("", "a") == [""])
+        run("SADD k b", at: 20, .integer(1))
+        #expect(allowed("", "ab") == ["", "ab"])
+    }
+
     @Test mutating func `an unknown outcome may show, and a write that was not done may not`() {
         run("SADD k a", at: 10, nil)
         run("SADD k b", at: 20, .nullArray)

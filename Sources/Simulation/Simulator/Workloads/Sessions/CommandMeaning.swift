@@ -17,6 +17,8 @@ struct CommandMeaning {
         let change: Change
         /// Whether the reply proves that it was made.
         let isCertain: Bool
+        /// Whether it is skipped if the key changes after the command has read it.
+        var isConditional = false
     }
 
     enum Claim {
@@ -61,7 +63,8 @@ struct CommandMeaning {
         case "DEL", "GETDEL", "SREM", "HDEL", "ZREM", "LREM", "SMOVE", "XTRIM", "PEXPIRE": remove()
         case "RENAME", "SUNIONSTORE", "ZRANGESTORE":
             let destination = words[0] == "RENAME" ? last : key
-            write(.remove(nil), isCertain: reply == .ok)
+            writes.append(
+                Write(key: key, change: .remove(nil), isCertain: reply == .ok, isConditional: true))
             write(.remove(nil), to: destination, isCertain: false)
             write(.add(nil, value: nil), to: destination, isCertain: false)
         default: add()

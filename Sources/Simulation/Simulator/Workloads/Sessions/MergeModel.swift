@@ -29,11 +29,23 @@ struct MergeModel {
     ///   - usesMajority: whether the call's quorums were majorities of its keys' primaries.
     init(_ calls: [Call], evictable: [String] = [], usesMajority: @escaping (Call) -> Bool) {
         (self.evictable, self.usesMajority) = (evictable, usesMajority)
-        for (step, meaning) in calls.filter({ !$0.isNotDone }).flatMap(Self.steps) {
-            for write in meaning.writes {
-                writes[write.key, default: []].append((step, write.change, write.isCertain))
-            }
+        let all = calls.filter { !$0.isNotDone }.flatMap(Self.steps).flatMap { step, meaning in
+            meaning.writes.map { (step: step, write: $0) }
         }
+        for (step, write) in all {
+            let maySkip =
+                write.isConditional
+                && all.contains {
+                    $0.write.key == write.key && mayInterrupt($0.step.call, step.call)
+                }
+            writes[write.key, default: []].append((step, write.change, write.isCertain && !maySkip))
+        }
+    }
+
+    /// Whether a write can reach the other call's replicas between that call's read and its write.
+    private func mayInterrupt(_ write: Call, _ other: Call) -> Bool {
+        let isSeen = write.precedes(other) && usesMajority(write) && usesMajority(other)
+        return write !== other && !isSeen && !other.precedes(write)
     }
 
     private static func steps(of call: Call) -> [(Step, CommandMeaning)] {
