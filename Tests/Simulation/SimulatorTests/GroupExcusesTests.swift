@@ -158,11 +158,14 @@ import Testing
         group = KeyGroup(.counters, .linearizable, number: 1, createdNs: 0)
         let read = call("GET", 0, at: 100)
         let found = (others + replicas.prefix(2)).map { node in
-            scene.cluster[node].restoredNs = 0
+            scene.cluster[node].restoresNs = [0]
             scene.health.sample(scene.cluster, scene.damage)
             return excuses.order(of: read)
         }
         #expect(found == [nil, nil, nil, .logMajorityLost])
+        group = KeyGroup(.counters, .linearizable, number: 1, createdNs: 1)
+        let later = call("GET", 0, at: 100)
+        #expect(excuses.order(of: later) == nil)
     }
 
     @Test mutating func `a torn transaction takes an unknown outcome and two failed nodes`() {

@@ -44,12 +44,17 @@ struct Damage {
     /// When a write of each key was first gone from every disk, after two disks had failed. Never
     /// iterated.
     private var erasedNs: [ObjectKey: UInt64] = [:]
+    /// Ascending by time.
+    private var corruptions: [(node: Int, timeNs: UInt64)] = []
     /// Nodes that have lost anything.
     private(set) var nodes: Set<Int> = []
 
     mutating func note(_ key: ObjectKey, node: Int, _ cause: Cause, atNs timeNs: UInt64) {
         nodes.insert(node)
-        if cause == .corruption { corrupted[node, default: []].insert(key) }
+        if cause == .corruption {
+            corrupted[node, default: []].insert(key)
+            corruptions.append((node, timeNs))
+        }
         events[key, default: []].append(Event(node: node, cause: cause, timeNs: timeNs))
     }
 
@@ -72,6 +77,13 @@ struct Damage {
     }
 
     func isLost(_ node: Int) -> Bool { lostMember?.node == node }
+
+    /// When the node was lost, or was first restored or corrupted at that time or later.
+    func firstFailureNs(of node: Machine, sinceNs: UInt64) -> UInt64? {
+        let diskTimes = corruptions.filter { $0.node == node.index }.map(\.timeNs) + node.restoresNs
+        let lostNs = [isLost(node.index) ? lostMember?.timeNs : nil, lostRegion?.timeNs]
+        return (diskTimes.filter { $0 >= sinceNs } + lostNs.compactMap(\.self)).min()
+    }
 
     func hasCorruption(on node: Int) -> Bool { corrupted[node] != nil }
 

@@ -253,7 +253,7 @@ extension Cluster {
         let hintsLost = self[index].disk.hintsThatDiffer(from: earlier)
         self[index].disk = earlier
         self[index].disk.facts.isRestored = true
-        self[index].restoredNs = timeNs
+        self[index].restoresNs.append(timeNs)
         for key in lost + revived { observer?(.damaged(node: index, key, .putBack)) }
         for key in hintsLost { observer?(.damaged(node: index, key, .hintPutBack)) }
     }

@@ -27,8 +27,9 @@ final class Machine {
     var skewMs: Int64 = 0
     /// An error of what it takes for the common clock, which no node detects or corrects.
     var hiddenSkewMs: Int64 = 0
-    /// When its disk was last replaced by an earlier one.
-    var restoredNs: UInt64?
+    /// When its disk was replaced by an earlier one.
+    var restoresNs: [UInt64] = []
+    var restoredNs: UInt64? { restoresNs.last }
     var wasRestored: Bool { restoredNs != nil }
     /// Whether other members have told it that its directory is an earlier state, or it has started
     /// with unverified partitions, which it cannot distinguish from that.

@@ -130,7 +130,13 @@ struct GroupExcuses {
     /// From when on the key may have lost an acknowledged write to failed disks.
     func lossNs(of key: Int) -> UInt64? {
         if group.mode == .linearizable {
+            // A failure cannot take what is written after it.
+            let failureNs = holders[key].compactMap {
+                scene.damage.firstFailureNs(of: scene.cluster[$0], sinceNs: group.createdNs)
+            }.min()
+            guard let failureNs else { return nil }
             return scene.health.majorityLostNs(of: holders[key], scene.damage)
+                .map { max($0, failureNs) }
         }
         let region = scene.damage.lostRegion.flatMap {
             $0.hadMajority && $0.timeNs >= group.createdNs ? $0.timeNs : nil
