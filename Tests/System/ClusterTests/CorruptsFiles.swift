@@ -10,10 +10,7 @@ protocol CorruptsFiles {}
 extension CorruptsFiles {
     static var keys: [String] { allKeys }
     static var settings: [String: String] {
-        [
-            "purge-rest": "10", "anti-entropy-period": "5", "flush": "yes",
-            "overload-delay-ms": "0",
-        ]
+        ["purge-rest": "10", "anti-entropy-period": "5", "flush": "yes"]
     }
 
     static func value(_ index: Int) -> String {

@@ -20,7 +20,7 @@ extension ClusterScenarios.DumpScenarios {
     }
 
     @Test func `keys go to another cluster, though export and import are cut short`() throws {
-        let source = try Server.alone(["overload-delay-ms": "0"])
+        let source = try Server.alone()
         let target = try Server.alone(["partitions": "128"])
         let replies = try source.connect().pipeline(
             (0..<3000).map { ["SET", "key:\($0)", "\($0)"] }

@@ -25,7 +25,7 @@ extension ClusterScenarios.RecoveryScenarios {
 
     /// Three voters with all keys; the third is stopped, and most of what it holds lies in tables.
     private func makeCluster() throws -> Cluster {
-        let cluster = try Cluster(nodes: 3, ["overload-delay-ms": "0"])
+        let cluster = try Cluster(nodes: 3)
         let commands = Self.keys.enumerated().map { ["SET", $1, Self.value($0)] }
         for reply in try cluster[0].connect().pipeline(commands) { #expect(reply == .ok) }
         // Opening writes what is in the log as tables.

@@ -221,8 +221,7 @@ extension ClusterScenarios.TLSScenarios {
     @Test func `a cluster switches to TLS node by node without failing a request`() throws {
         let files = try Certificates()
         let cluster = try Cluster(
-            nodes: 3,
-            files.settings("no").merging(["log-level": "debug", "overload-delay-ms": "0"]) { $1 })
+            nodes: 3, files.settings("no").merging(["log-level": "debug"]) { $1 })
         func set(_ mode: String, on node: Server) throws {
             #expect(try files.martletctl(node, "config", "set", "tls", mode).isSuccess)
         }

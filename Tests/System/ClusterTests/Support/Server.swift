@@ -15,7 +15,8 @@ final class Server {
     /// What every node of a scenario is told: small, and patient with a busy machine.
     static let defaults: [String: String] = [
         "shards": "2", "partitions": "64", "memory": "64mb", "disk-floor": "16mb",
-        "request-timeout-ms": "5000", "wal-sync": "1000", "rebalance-settle-ms": "100",
+        "request-timeout-ms": "5000", "overload-delay-ms": "0", "wal-sync": "1000",
+        "rebalance-settle-ms": "100",
     ]
 
     let name: String
