@@ -124,6 +124,8 @@ class LangGraph:
         self.check()
         counts = collections.Counter(re.findall(r"(?m)^(resumed|failed) ", self.agent.output))
         summary = f"{counts['resumed']:,} LangGraph threads resumed, {counts['failed']:,} failed"
+        errors = collections.Counter(re.findall(r"(?m)^failed \d+ (\w+)", self.agent.output))
+        summary += "".join(f", {count} with {name}" for name, count in errors.most_common())
         if counts["resumed"] <= counts["failed"]:
             raise Failure(summary)
         return summary
