@@ -84,7 +84,9 @@ extension ClusterScenarios.FlushScenarios {
             var replies: [Reply] = []
             for _ in 0..<(index == 3 ? 8 : 40) {
                 guard index < 3 else {
-                    replies.append(try client.call("FLUSHALL"))
+                    // On a slow machine, the Raft leader can change before all have confirmed it.
+                    let reply = try client.call("FLUSHALL")
+                    if reply.errorLine?.outcome != .unknown { replies.append(reply) }
                     continue
                 }
                 let commands = (0..<50).flatMap { key in
@@ -98,6 +100,7 @@ extension ClusterScenarios.FlushScenarios {
             return replies.filter(\.isError)
         }
         #expect(errors.flatMap { $0 } == [])
+        #expect(cluster[0].log.contains("all data in the cluster was flushed"))
         for node in cluster.nodes { #expect(!node.log.contains("may lack writes that it")) }
     }
 }
