@@ -87,6 +87,7 @@ def use_documents(system: Untyped) -> None:
         documents.rate(system, draw, LARGE_COUNT, SECONDS_PER_WORKLOAD)
     query = documents.load_vectors(system, LARGE_COUNT)
     documents.run_all(system, [query() for _ in range(20)])
+    documents.run_all(system, [["FT.DROPINDEX", "docs"], ["FT.DROPINDEX", "vectors"]])
 
 
 def deliver_hints(programs: Untyped, system: Untyped) -> None:
