@@ -77,7 +77,8 @@ extension ClusterScenarios.FlushScenarios {
     }
 
     @Test func `clients do not notice that somebody flushes, but for what is gone`() throws {
-        let cluster = try Cluster(nodes: 3, ["flush": "yes"])
+        // A repeated write keeps its deadline, which must outlast all flushes under a sanitizer.
+        let cluster = try Cluster(nodes: 3, ["flush": "yes", "request-timeout-ms": "30000"])
         let ports = cluster.nodes.map(\.port)
         let errors = try concurrently(4) { index in
             let client = try RedisConnection(port: ports[index % 3])
