@@ -43,6 +43,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 9_000_232, RunSpec(.regions))).findings == [])
     }
 
+    /// In this run a fallback node's hint is delayed until the new region has copied the partition.
+    @Test func `a write may have no hint for a region that is added after it`() throws {
+        #expect(try SimulationResult(Plan(seed: 62_013_085, RunSpec())).findings == [])
+    }
+
     @Test func `comparisons between regions end beside a hot key`() throws {
         try check { $0.regions?.hasHotKey == true && $0.movesPartitions }
     }

@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletEngine
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletObjects
 
 /// Hints bring every write to every replica, without anybody reading: once they are delivered, all
@@ -18,8 +19,8 @@ final class HandoffChecker: Checker {
         if case .ended(let node) = observation { noteExit(of: node, scene) }
         guard case .drained = observation else { return }
         for key in scene.history.keys {
-            let contexts = scene.replicas(of: key).map { index in
-                scene.cluster.known(key, by: index)?.context ?? CausalContext()
+            let replicas = scene.replicas(of: key).map { index in
+                (index: index, context: scene.cluster.known(key, by: index)?.context)
             }
             for write in scene.history.operations(on: key)
             where write.isAcknowledged && write.isWrite && !write.isUndone
@@ -34,13 +35,17 @@ final class HandoffChecker: Checker {
                     continue
                 }
                 let dots = scene.cluster.ledger.dots(of: value, key)
-                let missing = contexts.count { context in !dots.contains { context.contains($0) } }
-                if missing > 0, missing <= replicasAdded(since: write, scene) {
+                let missing = replicas.filter { replica in
+                    !dots.contains { replica.context?.contains($0) == true }
+                }
+                if !missing.isEmpty, mayBeAdded(missing.map(\.index), since: write, scene) {
                     scene.excuse(self, .replicaAdded)
                     continue
                 }
                 cases += 1
-                if missing > 0 { scene.fail(self, "\(write.text) has not reached all replicas") }
+                if !missing.isEmpty {
+                    scene.fail(self, "\(write.text) has not reached all replicas")
+                }
             }
         }
     }
@@ -68,9 +73,20 @@ final class HandoffChecker: Checker {
         }
     }
 
-    private func replicasAdded(since write: History.Operation, _ scene: Scene) -> Int {
-        let counts = scene.cluster.epochs.replicaCounts(of: write.key, since: write)
-        return min(counts.upperBound, scene.replicas(of: write.key).count) - counts.lowerBound
+    /// Whether the key has gained at least that many replicas in each region since the write.
+    private func mayBeAdded(_ replicas: [Int], since write: History.Operation, _ scene: Scene)
+        -> Bool
+    {
+        let topologies = scene.cluster.epochs.topologies(since: write)
+        let regions = replicas.map { topologies.last?.member(scene.cluster[$0].number)?.region }
+        return regions.allSatisfy { region in
+            let counts = topologies.map { topology in
+                topology.replicas(of: write.key).primaries.count {
+                    topology.member($0)?.region == region
+                }
+            }
+            return regions.count { $0 == region } <= (counts.last ?? 0) - (counts.min() ?? 0)
+        }
     }
 
     private func excuse(for write: History.Operation, _ scene: Scene) -> Excuse? {
