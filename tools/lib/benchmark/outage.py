@@ -7,7 +7,7 @@ import time
 from pathlib import Path
 from typing import Any
 
-from . import faults, moves, repair, servers
+from . import faults, repair, servers
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any
@@ -36,7 +36,7 @@ def draw(path: Path, seconds: list[dict[str, float]], starts: list[float]) -> No
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     settings = runner.settings
-    martlet = programs.start_martlet("Martlet ×3", nodes=3, **moves.SETTINGS)
+    martlet = programs.start_martlet("Martlet ×3", nodes=3)
     seconds_max = settings.away + 4 * faults.CAUGHT_UP_SECONDS_MAX
     clients = failing.Drive(
         programs, martlet.addresses[:2], "set", seconds_max, "--rate", settings.write_rate,
@@ -56,7 +56,8 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     report.title("A node fails and returns")
     report.paragraph(
         f"Clients of two nodes write {settings.write_rate:,} new keys a second in an open loop. The"
-        " third node is killed and started again. Latencies in ms, as medians of the seconds.")
+        " third node is killed and started again. All have the default settings. Latencies in ms,"
+        " as medians of the seconds.")
     rows = []
     for phase, (start, end) in zip(PHASES, itertools.pairwise(starts), strict=True):
         own = seconds[int(start):max(int(start) + 1, round(end))]
