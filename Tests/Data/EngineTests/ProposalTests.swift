@@ -1,10 +1,12 @@
 import Foundation
 import MartletCausality
+import MartletControlPlane
 import MartletEssentials
 import MartletInjection
 import MartletMembership
 import MartletObjects
 import MartletPeerProtocol
+import MartletPlacement
 import MartletRESP
 import MartletRecords
 import Testing
@@ -395,6 +397,41 @@ private enum CounterExamples {
         stage.cut(1, from: [2, 3])
         stage.cluster.wait(ms: 8000)
         #expect(try stage.test.replies(client).map(\.isError) == [false, true, false, true])
+    }
+
+    /// While n rises from 3 to 4, `W 3` and `W ALL` differ only among the new replicas.
+    @Test func `a write shares no proposal that needs fewer replicas in a move`() throws {
+        let stage = try StagedCluster(nodes: 4)
+        try stage.send("SET other v", at: 1)
+        stage.cluster.governance.propose(.replicate(n: 4), at: 1)
+        func isFilling(_ key: String) -> Bool {
+            stage.cluster.nodes.allSatisfy {
+                $0.process?.control.topology?.replicas(of: ObjectKey(Array(key.utf8))).transfer?
+                    .stage == .filling
+            }
+        }
+        let keys = (0..<20).map { "k\($0)" }
+        for _ in 0..<30_000 where !keys.contains(where: isFilling) { stage.cluster.wait(ms: 1) }
+        let key = try #require(keys.first(where: isFilling))
+        let topology = try #require(stage.cluster[1].process?.control.topology)
+        let primaries = topology.replicas(of: ObjectKey(Array(key.utf8))).primaries.map {
+            Int($0.rawValue)
+        }
+        stage.hold(from: stage.nodes, to: stage.nodes)
+        let clients = try ["3", "3", "ALL"].map {
+            try stage.send("CONSISTENCY W \($0); SET \(key) v", at: primaries[0])
+        }
+        var isProposed: Bool {
+            stage.cluster.network.held.flatMap(\.messages).contains {
+                if case .propose = $0 { true } else { false }
+            }
+        }
+        for _ in 0..<20 where !isProposed { stage.step() }
+        stage.release(from: primaries, to: primaries)
+        stage.cluster.wait(ms: 100)
+        #expect(clients.map(\.openCount) == [0, 0, 1])
+        stage.releaseAll()
+        #expect(try clients.map(stage.reply) == ["OK", "OK", "OK"])
     }
 
     @Test func `a redundant SADD ends beside a replica that is behind`() throws {

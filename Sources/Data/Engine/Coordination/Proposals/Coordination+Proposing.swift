@@ -281,7 +281,8 @@ extension Coordination {
                     of: proposals.table.values[draft.index].staged.entry.object,
                     nowMs: context.now.wallMs)
         else { return false }
-        let own = request.consistency.withMajorities(of: replicas).bounded(by: replicas.primaries)
+        let wanted = request.consistency.withMajorities(of: replicas)
+        let own = wanted.bounded(by: replicas.primaries)
         let shared = draft.consistency.bounded(by: replicas.primaries)
         guard max(own.r, own.pr) <= shared.w || queues.isServed(id) || !operation.readsReplicas,
             // One that has waited for a transaction may have a longer timeout.
@@ -289,9 +290,7 @@ extension Coordination {
             firstDeadlineNs + UInt64(shared.timeoutMs) * 500_000
                 >= command.deadlineNs
         else { return false }
-        guard (own.w, own.pw, own.dw) == (shared.w, shared.pw, shared.dw),
-            request.consistency.isEach == draft.consistency.isEach
-        else { return false }
+        guard wanted.writesLike(draft.consistency, in: replicas) else { return false }
         // A read must not fail for lack of replicas that only the write needs.
         guard operation.kind == .read else { return true }
         let r = request.consistency.bounded(by: replicas.primaries).r

@@ -51,6 +51,19 @@ extension Consistency {
         }
         return result
     }
+
+    /// Whether a write needs the same acknowledgements under both. A moving partition has two sets
+    /// of replicas, and quorums that are equal in one can differ in the other.
+    @inline(__always)
+    func writesLike(_ other: Consistency, in replicas: ReplicaSet) -> Bool {
+        func areEqual(among count: Int) -> Bool {
+            let (left, right) = (bounded(by: count), other.bounded(by: count))
+            return (left.w, left.pw, left.dw) == (right.w, right.pw, right.dw)
+        }
+        return isEach == other.isEach && areEqual(among: replicas.primaries)
+            && areEqual(among: replicas.otherPrimaries)
+    }
+
     mutating func raise(_ names: [Quorums.Name], toMajorityOf primaries: Int) {
         var quorums = quorums
         for name in names where 2 * (quorums[name]?.count(of: primaries) ?? 0) <= primaries {
