@@ -78,6 +78,20 @@ import Testing
         #expect(replica.loads.isEmpty)
     }
 
+    @Test(arguments: [UInt64(1), 2])
+    func `a write is repeated unless its connection has read it`(reader: UInt64) throws {
+        var replica = try Replica()
+        replica.openLinks()
+        replica.request("k", .init("INCR", arguments: []), w: 2, timeoutMs: 1000)
+        replica.load()
+        replica.commit()
+        replica.request("k", client: reader, timeoutMs: 1000)
+        try #require(replica.replies == [.bulk("1")])
+        try flush(&replica)
+        #expect(replica.replies.dropFirst() == (reader == 1 ? [CoordinationError.abandoned] : []))
+        #expect(replica.loads.isEmpty == (reader == 1))
+    }
+
     @Test func `writes begin anew, in their order`() throws {
         var replica = try Replica()
         replica.request("k", .set([1]), w: 1, timeoutMs: 1000)

@@ -37,6 +37,7 @@ struct Coordination: Sendable {
     var receipts = Receipts()
     var remoteWrites = RemoteWrites()
     var lastWrites = LastWrites()
+    var recentReplies = RecentReplies()
     var backlog = Backlog()
     var notices = Outbox<CoordinationNotice>()
 

@@ -69,6 +69,7 @@ extension Coordination {
             {
                 reply = CoordinationError.abandoned
             }
+            if writes.commandCount > 0 { recentReplies.note(to: command) }
             var hold = Hold(
                 batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
             if injected(.repliesBeforeSync) { hold.isDurable = false }

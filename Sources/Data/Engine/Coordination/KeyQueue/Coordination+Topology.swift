@@ -39,9 +39,7 @@ extension Coordination {
 
     /// Runs the interrupted lanes: as many as one pass may, and the rest in later passes.
     mutating func restart(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        for command in exchange(&undone, with: []).sorted(by: { $0.sequence > $1.sequence }) {
-            requeue(command, &context)
-        }
+        if !undone.isEmpty { requeueUndone(&context) }
         var budget = suspension == nil ? context.settings.endingsMax : .max
         let lanes = queues.first(in: .restart) == nil ? [] : queues.allLanes
         for lane in lanes where queues[lane].wait == .line(.restart) {
@@ -55,11 +53,21 @@ extension Coordination {
         drainBacklog(&store, &context)
     }
 
+    private mutating func requeueUndone(_ context: inout ShardContext) {
+        let commands = exchange(&undone, with: []).sorted { $0.sequence > $1.sequence }
+        for (command, isOvertaken) in zip(commands, recentReplies.overtake(commands)) {
+            if case .transaction = command.request.origin {
+                respond(to: command.request.origin, CoordinationError.abandoned, &context)
+            } else if isOvertaken {
+                respond(to: command.request.origin, CoordinationError.topologyChanging, &context)
+            } else {
+                requeue(command, &context)
+            }
+        }
+    }
+
     /// Puts a command whose round was undone ahead of those that its connection has sent since.
     private mutating func requeue(_ command: PendingCommand, _ context: inout ShardContext) {
-        if case .transaction = command.request.origin {
-            return respond(to: command.request.origin, CoordinationError.abandoned, &context)
-        }
         var command = command
         command.request.classify(&context)
         if command.request.kind == .stateDependent { command.lock.need = .none }

@@ -79,7 +79,7 @@ extension Coordination {
         let whole =
             ObjectPatch.isPatch(record) ? store.snapshotForHint(proposal.handle, context) : nil
         let wantsDurability = writes.rounds.update(id) { round in
-            (round.isProposed, round.whole, round.order) = (false, whole, context.counters.writes)
+            (round.isProposed, round.whole) = (false, whole)
             round.lockRound = proposal.keepsLocks ? 0 : proposal.lockRound
             return round.quorum.wantsDurability
         }

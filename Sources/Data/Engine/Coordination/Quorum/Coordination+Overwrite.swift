@@ -118,7 +118,7 @@ extension Coordination {
         let second = WriteRound(
             quorum: quorum, replicas: first.replicas, recipients: recipients, key: first.key,
             record: record, deadlineNs: context.atLeastATick(first.deadlineNs), wantsReports: false,
-            order: first.order, replay: first.replay, usesReserve: first.usesReserve,
+            sequence: first.sequence, replay: first.replay, usesReserve: first.usesReserve,
             regionQuorum: first.regionQuorum)
         let unreached = context.routing.unreachedPlaces(of: first.replicas)
         replicate(second, of: nil, unreached, &store, &context)

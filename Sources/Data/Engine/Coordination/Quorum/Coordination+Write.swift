@@ -92,6 +92,7 @@ extension Coordination {
             if isDurable { context.syncSoon() }
             var hold = Hold(batch: context.batches.open, isDurable: isDurable)
             if injected(.countsOwnEarly) { hold = .none }
+            if writes.commandCount > 0 { recentReplies.note(to: command) }
             return respond(to: command.request.origin, reply, after: hold, &context)
         }
         var wantsReports =
@@ -216,10 +217,16 @@ extension Coordination {
     ) {
         let taken = writes.rounds.update(id) { round in
             defer { round.recipients.attached = [] }
-            return (round.recipients, round.quorum.isSettled)
+            return (round.recipients, round.quorum.isSettled, round.key.position, round.sequence)
         }
-        guard let (recipients, isSettled) = taken else { fatalError("the write has ended") }
+        guard let (recipients, isSettled, position, sequence) = taken else {
+            fatalError("the write has ended")
+        }
         writes.commandCount -= 1 + recipients.attached.count
+        if writes.commandCount > 0, outcome != .none {
+            recentReplies.note(to: recipients.origin, on: position, sequence: sequence)
+            for one in recipients.attached { recentReplies.note(to: one.command) }
+        }
         var outcome = outcome
         if injected(.acknowledgesAtDeadline), case .reject = outcome { outcome = .acknowledge }
         if !remoteWrites.isEmpty,

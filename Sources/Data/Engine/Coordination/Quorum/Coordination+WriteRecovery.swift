@@ -1,4 +1,3 @@
-internal import MartletCausality
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
@@ -169,7 +168,6 @@ extension Coordination {
     mutating func interruptWrites(
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        var unanswered: [WriteRound] = []
         for id in writes.rounds.ids
         where writes.rounds.look(id, { $0.map { change.concerns($0.replicas) } ?? false }) {
             if let index = proposalIndex(of: id) {
@@ -185,12 +183,7 @@ extension Coordination {
             }
             writes.commandCount -= round.commandCount
             if let handle = round.recipients.handle { endOverwrite(id, handle, &store, &context) }
-            unanswered.append(round)
-        }
-        unanswered.sort { $0.order < $1.order }
-        let areLast = change.isFlush ? unanswered.areLast(by: context.routing.node, in: &store) : []
-        for (index, round) in unanswered.enumerated() {
-            undo(round, isDropped: change.isFlush && areLast[index], &context)
+            undo(round, isDropped: change.isFlush, &context)
         }
     }
 
@@ -210,10 +203,11 @@ extension Coordination {
     }
 
     /// A write that a flush has dropped everywhere runs again; any other has an unknown outcome.
-    /// The attached reads run again in both cases.
+    /// The attached reads run again in both cases. See `RecentReplies` for the exception.
     mutating func undo(_ round: WriteRound, isDropped: Bool, _ context: inout ShardContext) {
         for one in round.recipients.attached {
             guard !one.writes || isDropped && round.replay != nil else {
+                recentReplies.note(to: one.command)
                 respond(to: one.command.request.origin, CoordinationError.abandoned, &context)
                 continue
             }
@@ -224,7 +218,9 @@ extension Coordination {
             undone.append(one.command)
         }
         guard isDropped, let command = round.command else {
-            return respond(to: round.recipients.origin, CoordinationError.abandoned, &context)
+            let origin = round.recipients.origin
+            recentReplies.note(to: origin, on: round.key.position, sequence: round.sequence)
+            return respond(to: origin, CoordinationError.abandoned, &context)
         }
         replies.unansweredChanges[command.request.origin] = nil
         replies.repeated.insert(command.request.origin)
@@ -262,31 +258,5 @@ extension WriteRound {
         }
         let record = record
         return takesPatches && !Object.isOutline(record: record.span) ? record : nil
-    }
-}
-
-extension [WriteRound] {
-    /// For each of these unanswered writes, in their order: whether no later write of its key by
-    /// `node` has been answered. Only those may be repeated after a flush; others would take effect
-    /// after a command that followed them.
-    fileprivate func areLast(by node: NodeNumber, in store: inout ReplicaStore) -> [Bool] {
-        // By key: the dot that the next write backwards must have.
-        var expected: [ObjectKey: Dot] = [:]
-        let backwards = reversed().map { write in
-            guard let dot = (try? Object(headOfSent: write.record))?.latestDot(of: node) else {
-                return true
-            }
-            let latest =
-                expected[write.key]
-                ?? store.peek(write.key).flatMap {
-                    store.copy(of: $0).latestDot(of: node)
-                }
-            guard latest.map({ $0.actor != dot.actor || $0.counter <= dot.counter }) ?? true else {
-                return false
-            }
-            expected[write.key] = Dot(actor: dot.actor, counter: Swift.max(dot.counter, 2) - 1)
-            return true
-        }
-        return backwards.reversed()
     }
 }

@@ -50,7 +50,6 @@ struct WriteRound: InFlight {
         let operation: Operation
         let consistency: Consistency
         let beginByNs: UInt64
-        let sequence: UInt64
 
         /// - Parameter writeBytes: of the writes in flight.
         @inline(__always)
@@ -59,7 +58,7 @@ struct WriteRound: InFlight {
             if case .transaction = command.request.origin { return nil }
             if case .probe = command.request.origin { return nil }
             (operation, consistency) = (command.request.operation, command.request.consistency)
-            (beginByNs, sequence) = (command.request.beginByNs, command.sequence)
+            beginByNs = command.request.beginByNs
         }
     }
 
@@ -71,8 +70,8 @@ struct WriteRound: InFlight {
     let deadlineNs: UInt64
     /// Whether replicas report what it does not supersede.
     var wantsReports = false
-    /// Greater for a later write.
-    var order: UInt64
+    /// That of its command.
+    let sequence: UInt64
     var replay: Replay?
     /// Whether it is a `Proposal` that has not been chosen, and so is not stored here.
     var isProposed = false
@@ -116,7 +115,7 @@ struct WriteRound: InFlight {
             origin: recipients.origin, key: key, operation: replay.operation,
             consistency: replay.consistency)
         request.beginByNs = replay.beginByNs
-        return PendingCommand(request: request, arrivedNs: startedNs, sequence: replay.sequence)
+        return PendingCommand(request: request, arrivedNs: startedNs, sequence: sequence)
     }
 
     /// Where the quorum counts `node`.
@@ -185,7 +184,7 @@ extension WriteRound {
                 requirement: command.request.writeRequirement(among: replicas.primaries), succession
             ),
             replicas: replicas, recipients: recipients, key: command.request.key, record: record,
-            deadlineNs: context.atLeastATick(untilNs), order: context.counters.writes)
+            deadlineNs: context.atLeastATick(untilNs), sequence: command.sequence)
         regionQuorum = command.request.regionQuorum(in: replicas)
     }
 
