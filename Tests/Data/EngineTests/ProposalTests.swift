@@ -399,6 +399,23 @@ private enum CounterExamples {
         #expect(try stage.test.replies(client).map(\.isError) == [false, true, false, true])
     }
 
+    /// The coordinator hears of no acceptance, and the client's node learns the reply from receipts.
+    @Test func `a write that was answered from its receipts does not outlive a flush`() throws {
+        let (stage, client, coordinator, others) = try CounterExamples.forwardIncrement()
+        stage.hold(from: others, to: [coordinator])
+        stage.pass(from: [coordinator], to: others)
+        stage.cut(client.node, from: [coordinator])
+        try #require(try stage.reply(client) == "1")
+        for node in others {
+            _ = stage.cluster.network.takeHeld(.init(from: node, to: coordinator))
+        }
+        stage.heal(client.node, with: [coordinator])
+        stage.releaseAll()
+        stage.cluster.governance.flush(at: 1)
+        stage.cluster.wait(ms: 1000)
+        #expect(try stage.test.ask("GET k") == .null)
+    }
+
     /// While n rises from 3 to 4, `W 3` and `W ALL` differ only among the new replicas.
     @Test func `a write shares no proposal that needs fewer replicas in a move`() throws {
         let stage = try StagedCluster(nodes: 4)

@@ -50,6 +50,8 @@ struct WriteRound: InFlight {
         let operation: Operation
         let consistency: Consistency
         let beginByNs: UInt64
+        /// Its epoch keeps the write from running again, since its client may have the reply.
+        let receipt: Request.ReceiptTerms?
 
         /// - Parameter writeBytes: of the writes in flight.
         @inline(__always)
@@ -58,7 +60,7 @@ struct WriteRound: InFlight {
             if case .transaction = command.request.origin { return nil }
             if case .probe = command.request.origin { return nil }
             (operation, consistency) = (command.request.operation, command.request.consistency)
-            beginByNs = command.request.beginByNs
+            (beginByNs, receipt) = (command.request.beginByNs, command.request.receipt)
         }
     }
 
@@ -114,7 +116,7 @@ struct WriteRound: InFlight {
         var request = Request(
             origin: recipients.origin, key: key, operation: replay.operation,
             consistency: replay.consistency)
-        request.beginByNs = replay.beginByNs
+        (request.beginByNs, request.receipt) = (replay.beginByNs, replay.receipt)
         return PendingCommand(request: request, arrivedNs: startedNs, sequence: sequence)
     }
 
