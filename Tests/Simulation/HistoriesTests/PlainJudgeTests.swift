@@ -309,6 +309,20 @@ import Testing
         }
     }
 
+    @Test func `an overwritten value may return only if a flush has met its write`() {
+        for (flushed, kinds) in [(22...28, []), (32...40, [.stale])]
+            as [(ClosedRange<Int64>, [Defect.Kind])]
+        {
+            var history = PlainHistory()
+            history.add("SET k a", .ok, 0...30)
+            history.add("GET k", .text("a"), 8...10)
+            history.add("SET k b", .ok, 12...14)
+            history.add("FLUSHALL k", .ok, flushed)
+            history.add("GET k", .text("a"), 50...51)
+            #expect(history.kinds() == kinds)
+        }
+    }
+
     @Test func `what a disk has lost is not asked for`() {
         let history = PlainHistory(("SET k 1", .ok), ("SET k 2", .ok), ("GET k", .text("1")))
         #expect(history.kinds(damagedNs: 16_000_000) == [])

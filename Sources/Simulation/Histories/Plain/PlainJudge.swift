@@ -105,13 +105,14 @@ public struct PlainJudge {
             judgement.defects.append(defect(.stale, act, text))
         }
         if judgement.defects.isEmpty, superseding.isLiteral,
-            let (act, text) = Zones(acts, damagedNs: damagedNs).fault
+            let (act, text) = Zones(acts + repeatable(acts), damagedNs: damagedNs).fault
         {
             judgement.defects.append(defect(.stale, act, text))
         }
         // One fault is enough, and says more.
         guard judgement.defects.isEmpty else { return }
-        var (steps, options) = (roles(acts, .required), roles(acts, .possible) + remade(acts))
+        var (steps, options) = (roles(acts, .required), roles(acts, .possible))
+        options += repeatable(acts).map { step($0, endNs: $0.record.endNs) }
         if rules.keepsOrder { order(&steps) }
         options.sort { $0.call.calledNs < $1.call.calledNs }
         let hinted = acts.filter { $0.touchesDeadline && $0.record.mayUseFallbacks && !$0.isStrict }
@@ -160,7 +161,7 @@ public struct PlainJudge {
 
     /// Commands that a flush met: it drops what they had written, which others may have seen, and
     /// they write once more. A deletion may find nothing the second time.
-    private func remade(_ acts: [Act]) -> [Explanation.Step] {
+    private func repeatable(_ acts: [Act]) -> [Act] {
         let flushes = acts.filter { $0.command == .flush }.map(\.record)
         return acts.filter { act in
             (act.mayHaveWritten || act.isDeletion && !act.record.isRefused) && act.command != .flush
@@ -168,7 +169,7 @@ public struct PlainJudge {
                 && flushes.contains {
                     act.record.calledNs <= $0.endNs && $0.calledNs <= act.record.endNs
                 }
-        }.map { step($0, endNs: $0.record.endNs) }
+        }
     }
 
     private func role(of act: Act) -> Role {
