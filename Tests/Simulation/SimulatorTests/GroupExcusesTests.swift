@@ -168,6 +168,11 @@ import Testing
         #expect(excuses.order(of: later) == nil)
     }
 
+    /// In this run the key moves after its last call, and its only replica is then restored.
+    @Test func `a final read is excused by the replicas that the key has then`() throws {
+        #expect(try SimulationResult(Plan(seed: 64_014_686, RunSpec())).findings == [])
+    }
+
     @Test mutating func `a torn transaction takes an unknown outcome and two failed nodes`() {
         call("INCR", 0, 1, at: 2)
         fail(.down(1), .down(2), at: 2)

@@ -38,6 +38,8 @@ struct GroupExcuses {
     private let keys: [ObjectKey]
     /// The nodes that have held each key while the group was in use.
     private var holders: [[Int]] = []
+    /// When its last call ended. Only the final reads come later.
+    private let lastNs: UInt64
     /// The fewest replicas that its keys have had meanwhile.
     private var replicasMin = 0
     /// Whether every node has run at feature level 5 meanwhile.
@@ -54,7 +56,7 @@ struct GroupExcuses {
         (self.group, self.scene, self.plan, keys) = (group, scene, plan, group.objectKeys)
         limits = group.keys.map { _ in nil }
         let (cluster, keys) = (scene.cluster, group.objectKeys)
-        let lastNs =
+        lastNs =
             group.calls.last { !$0.isFinal }.map { $0.end?.ns ?? $0.startNs } ?? group.createdNs
         let topologies = cluster.epochs.topologies(
             during: group.createdNs...lastNs + Self.orphanNs, lagNs: Self.lagNs)
@@ -130,13 +132,13 @@ struct GroupExcuses {
     /// From when on the key may have lost an acknowledged write to failed disks.
     func lossNs(of key: Int) -> UInt64? {
         if group.mode == .linearizable {
-            // A failure cannot take what is written after it.
-            let failureNs = holders[key].compactMap {
-                scene.damage.firstFailureNs(of: scene.cluster[$0], sinceNs: group.createdNs)
-            }.min()
-            guard let failureNs else { return nil }
-            return scene.health.majorityLostNs(of: holders[key], scene.damage)
-                .map { max($0, failureNs) }
+            // The key can move before its final read.
+            let later = scene.cluster.epochs.topologies(during: lastNs...UInt64.max, lagNs: 0)
+                .flatMap { $0.replicas(of: keys[key]).holders }.map { Int($0.rawValue) }
+            return [
+                logLossNs(on: holders[key], sinceNs: group.createdNs),
+                logLossNs(on: later, sinceNs: lastNs),
+            ].compactMap(\.self).min()
         }
         let region = scene.damage.lostRegion.flatMap {
             $0.hadMajority && $0.timeNs >= group.createdNs ? $0.timeNs : nil
@@ -145,6 +147,15 @@ struct GroupExcuses {
             keys[key], durableOnly: plan.options.acknowledgesDurable,
             tolerated: (scene.health.replicasMin - 1) / 2)
         return [region, disks].compactMap(\.self).min()
+    }
+
+    /// A failure cannot take what is written after it, so one must be no earlier than `sinceNs`.
+    private func logLossNs(on nodes: [Int], sinceNs: UInt64) -> UInt64? {
+        let failureNs = nodes.compactMap {
+            scene.damage.firstFailureNs(of: scene.cluster[$0], sinceNs: sinceNs)
+        }.min()
+        guard let failureNs else { return nil }
+        return scene.health.majorityLostNs(of: nodes, scene.damage).map { max($0, failureNs) }
     }
 
     private func firstLimit(of one: Exposure) -> (ns: UInt64, excuse: Excuse)? {
