@@ -173,6 +173,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 64_014_686, RunSpec())).findings == [])
     }
 
+    /// In this run the subscriber's node is removed while a pipeline is published.
+    @Test func `a subscriber on a decommissioned node is owed no message`() throws {
+        #expect(try SimulationResult(Plan(seed: 64_016_267, RunSpec())).findings == [])
+    }
+
     @Test mutating func `a torn transaction takes an unknown outcome and two failed nodes`() {
         call("INCR", 0, 1, at: 2)
         fail(.down(1), .down(2), at: 2)

@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
 
@@ -12,7 +13,7 @@ final class Channels: Routine {
         let node: Int
         var received: [String] = []
         var confirmedNs = UInt64.max
-        /// When its connection was last seen open.
+        /// When its connection was last seen open, on a node that had not been decommissioned.
         var openNs: UInt64 = 0
 
         init(node: Int) { self.node = node }
@@ -73,7 +74,11 @@ final class Channels: Routine {
         if random.oneIn(100) { client.disconnect() }
         if !client.isReady, !client.isBusy { current[index] = nil }
         guard client.connect(&random), let node = client.node else { return }
-        if let subscription = current[index] { return subscription.openNs = cluster.timeNs }
+        if let subscription = current[index] {
+            let isRemoved = cluster.epochs.newest?.standing(of: cluster[node].number) == .removed
+            if !isRemoved { subscription.openNs = cluster.timeNs }
+            return
+        }
         let subscription = Subscription(node: node)
         current[index] = subscription
         client.subscribe(
