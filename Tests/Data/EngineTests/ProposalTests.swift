@@ -416,6 +416,22 @@ private enum CounterExamples {
         #expect(try stage.test.ask("GET k") == .null)
     }
 
+    @Test func `a write that was answered from its receipts reaches its coordinator`() throws {
+        let (stage, client, coordinator, others) = try CounterExamples.forwardIncrement()
+        stage.hold(from: others, to: [coordinator])
+        stage.pass(from: [coordinator], to: others)
+        stage.cut(coordinator, from: others + [client.node])
+        try #require(try stage.reply(client) == "1")
+        stage.cluster.wait(ms: 4000)
+        for node in others {
+            _ = stage.cluster.network.takeHeld(.init(from: node, to: coordinator))
+        }
+        stage.heal(coordinator, with: others + [client.node])
+        stage.releaseAll()
+        stage.cluster.wait(ms: 5000)
+        #expect(try stage.ask("CONSISTENCY R ONE; GET k", at: coordinator) == "1")
+    }
+
     /// While n rises from 3 to 4, `W 3` and `W ALL` differ only among the new replicas.
     @Test func `a write shares no proposal that needs fewer replicas in a move`() throws {
         let stage = try StagedCluster(nodes: 4)

@@ -128,8 +128,15 @@ extension Coordination {
     ) -> Finding {
         let (key, object) = store.withEntry(handle) { ($0.key, $0.object) }
         let finding = receipts.find(inquiry, of: key, startNs: firstLinkNs, context.now)
-        guard let proposed = inquiry.dot else { return finding }
         let coordinator = inquiry.coordinator
+        guard let proposed = inquiry.dot else {
+            // The client may get its reply although the coordinator never stores the write.
+            if case .accepted = finding {
+                notices.post(
+                    .hint(of: key, record: object.encodedForPeer(), for: coordinator), &context)
+            }
+            return finding
+        }
         let dot = Dot(
             actor: Actor(node: coordinator, epochMs: proposed.epochMs), counter: proposed.counter)
         // The coordinator keeps other writes out until it drops the proposal or restarts.
