@@ -399,7 +399,7 @@ private enum CounterExamples {
         #expect(try stage.test.replies(client).map(\.isError) == [false, true, false, true])
     }
 
-    /// The coordinator hears of no acceptance, and the client's node learns the reply from receipts.
+    /// The coordinator hears of no acceptance, and the client gets its reply from receipts.
     @Test func `a write that was answered from its receipts does not outlive a flush`() throws {
         let (stage, client, coordinator, others) = try CounterExamples.forwardIncrement()
         stage.hold(from: others, to: [coordinator])
