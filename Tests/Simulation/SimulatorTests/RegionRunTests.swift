@@ -48,6 +48,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 62_013_085, RunSpec())).findings == [])
     }
 
+    /// In this run two transactions begin to lock a key at different replicas, and retry in step.
+    @Test func `transactions that have deadlocked do not do so again`() throws {
+        #expect(try SimulationResult(Plan(seed: 66_003_644, RunSpec())).findings == [])
+    }
+
     @Test func `comparisons between regions end beside a hot key`() throws {
         try check { $0.regions?.hasHotKey == true && $0.movesPartitions }
     }

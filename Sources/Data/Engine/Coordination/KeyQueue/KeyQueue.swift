@@ -128,6 +128,8 @@ struct LockState: Sendable {
     var wasRefused = false
     /// Whether an arbiter has failed to show its copy: see `RoundLocks.reliesOnArbiter`.
     var asksArbiterFirst = false
+    /// Whether a round that held locks has given way to a transaction: see `RoundLocks.isInOrder`.
+    var locksInOrder = false
     /// Whether replicas have refused its proposal although it had locks.
     var wasOutvoted = false
     /// Whether it has shared a proposal that was too large, or has left a `BatchRound`.

@@ -37,15 +37,13 @@ extension Coordination {
     ///
     /// It takes the fittest replicas, and among those the first in the order of locking. So in a
     /// healthy cluster all rounds begin at the same replica, and wait there without holding a lock.
-    ///
-    /// - Parameter avoided: the places that have failed the command's earlier rounds.
     mutating func planMajority(
-        for request: Request, _ replicas: ReplicaSet, avoiding avoided: PlaceSet,
-        _ context: inout ShardContext
+        for command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> RoundLocks? {
+        let request = command.request
         var (places, candidates) = (
             replicas.ownPlace,
-            context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(avoided)
+            context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(command.lock.avoided)
         )
         let isWanAvoidable =
             replicas.remote != nil && request.kind == .plain
@@ -82,12 +80,10 @@ extension Coordination {
             places = places.union(
                 candidates.intersection(context.routing.peers(in: replicas, asFitAs: .noSpace)))
         }
-        return RoundLocks(
-            ofMajorityAt: places, locksAll: locksAll, claim: request.claim, context.now)
+        return RoundLocks(ofMajorityAt: places, locksAll: locksAll, for: command, context.now)
     }
 
-    /// Requests the round's next lock. A transaction asks for all others once it has the first,
-    /// since `reviewLocks` ends a wait behind its locks.
+    /// Requests the round's next lock, or all that remain: see `RoundLocks.isInOrder`.
     mutating func requestNextLock(
         of id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {

@@ -61,8 +61,7 @@ extension Coordination {
             }
             let head = queues[queues.head(of: lane)].command
             guard !stalled.isEmpty else { continue }
-            let other = planMajority(
-                for: head.request, round.replicas, avoiding: head.lock.avoided, &context)
+            let other = planMajority(for: head, round.replicas, &context)
             if round.isAwaitingLocks && other?.places.intersection(stalled).isEmpty == true
                 || Self.needsStalledReplica(head.request, round.replicas, context)
             {
@@ -148,7 +147,10 @@ extension Coordination {
         guard let round = reads.rounds[id], !round.isDetached else { return }
         let untilNs = context.deadlineNs(timeoutMs: context.settings.requestTimeoutMs)
         for lane in queues.waitingLanes(of: round.queue) {
-            for entry in queues.commands(in: lane) { queues[lockOf: entry].busyUntilNs = untilNs }
+            for entry in queues.commands(in: lane) {
+                queues[lockOf: entry].busyUntilNs = untilNs
+                if round.locks.hasGrant { queues[lockOf: entry].locksInOrder = true }
+            }
         }
         backOff(id, &store, &context)
     }

@@ -35,19 +35,27 @@ struct RoundLocks: Sendable {
 
     /// Whether a majority round has asked every responsive holder, and not only a majority.
     private(set) var locksAll = false
+    /// Whether a majority round asks for one lock at a time.
+    ///
+    /// A transaction first tries asking for all others once it has the first. Two that begin at
+    /// different replicas can then deadlock. `reviewLocks` ends both, and they retry in order.
+    private var isInOrder = true
 
     @inline(__always) var isOfMajority: Bool { mode.majoritySinceNs != nil }
 
     /// The places that have been asked, and have not responded.
     var requested: PlaceSet { awaited.subtracting(deferred) }
 
+    var hasGrant: Bool { awaited != places }
+
     init() {}
 
-    init(ofMajorityAt places: PlaceSet, locksAll: Bool, claim: TransactionClaim?, _ now: Now) {
+    init(ofMajorityAt places: PlaceSet, locksAll: Bool, for command: PendingCommand, _ now: Now) {
         (isLocking, self.places, awaited, deferred, self.locksAll) = (
             true, places, places, places, locksAll
         )
-        mode = LockMode(majoritySinceNs: max(1, now.monotonicNs), claim: claim)
+        mode = LockMode(majoritySinceNs: max(1, now.monotonicNs), claim: command.request.claim)
+        isInOrder = mode.claim == nil || command.lock.locksInOrder
     }
 
     /// Returns false for a response that the round does not await.
@@ -66,7 +74,7 @@ struct RoundLocks: Sendable {
                 first = $0
             }
         }
-        let due = mode.claim != nil && deferred != places ? deferred : PlaceSet(first)
+        let due = isInOrder || deferred == places ? PlaceSet(first) : deferred
         deferred = deferred.subtracting(due)
         return due
     }

@@ -37,9 +37,7 @@ extension Coordination {
         let needsLock = logged == nil && queues[head].command.needsLock(replicas)
         if needsLock, locksMajority(queues[head].command.request, replicas, context) {
             guard
-                let planned = planMajority(
-                    for: queues[head].command.request, replicas,
-                    avoiding: queues[lockOf: head].avoided, &context)
+                let planned = planMajority(for: queues[head].command, replicas, &context)
             else {
                 endWithoutMajority(dequeue(head), handle, replicas, &store, &context)
                 return false
