@@ -53,6 +53,22 @@ import Testing
         #expect(moving.strictest(quorum, of: [[1], [2]]).w == .quorum)
     }
 
+    @Test func `a scan reads a majority wherever a key can be linearizable`() throws {
+        let topology = try Self.topology
+            .applying(.finalize(.linearizableMode), clusterIsEmpty: true)
+            .applying(
+                .setKeyspace(prefix: Array("l:".utf8), Quorums(), mode: .mode(.linearizable)),
+                clusterIsEmpty: true)
+        let rules = ConsistencyRules(settings: Self.settings, topology: topology)
+        let holding = Holding(
+            row: (1...3).map(NodeNumber.init(rawValue:))[...], nil, topology.tiers)
+        let one = try wanted("R ONE")
+        let needed = ["", "l", "l:x", "m"].flatMap {
+            rules.quorumsOfScan(one, holding, prefix: Array($0.utf8)).map(\.needed)
+        }
+        #expect(needed == [2, 2, 2, 1])
+    }
+
     private func resolve(
         _ key: String, connection: String = "", command: String = ""
     ) throws -> Consistency {

@@ -23,6 +23,7 @@ public struct ConsistencyRules: Sendable {
     private let keyspaces: Keyspaces
     /// The keyspaces before the current plan, if that changes some n.
     private let formerKeyspaces: Keyspaces?
+    private let linearizable: Linearizable
     /// The default replication factor.
     private let n: Int
     private let tiers: Tiers
@@ -39,6 +40,7 @@ public struct ConsistencyRules: Sendable {
         self.settings = settings.among(topology.n)
         keyspaces = topology.keyspaces
         formerKeyspaces = topology.plan?.formerKeyspaces
+        linearizable = topology.linearizable
         n = topology.n
         tiers = topology.tiers
         let table = topology.placement
@@ -120,18 +122,35 @@ public struct ConsistencyRules: Sendable {
         [prefix] + samples.filter { $0.count > prefix.count && $0.starts(with: prefix) }
     }
 
+    /// How many of its `count` replicas a scan reads for a key. A linearizable key's writes are
+    /// at a majority, whatever the quorum settings are.
+    private func scanned(
+        _ count: Int, at consistency: Consistency, for key: [UInt8], in database: Database
+    ) -> Int {
+        let numbers = consistency.bounded(by: count)
+        let isLogged =
+            linearizable.contains(key, in: database, keyspaces)
+            || linearizable.formerlyContained(key, in: database) == true
+        return max(numbers.r, numbers.pr, isLogged ? count / 2 + 1 : 0)
+    }
+
     /// The replicas that must list a partition's keys for a scan: for each replica set, as many as
     /// a read of any of its keys needs. The smallest set comes first.
     ///
     /// - Parameter prefix: what all keys of the scan begin with.
+    /// - Parameter database: nil for all.
     public func quorumsOfScan(
-        _ wanted: ConsistencyOverride, _ holding: Holding, prefix: [UInt8] = []
+        _ wanted: ConsistencyOverride, _ holding: Holding, prefix: [UInt8] = [],
+        in database: Database? = nil
     ) -> [ScanQuorum] {
         var needed = [Int](repeating: 0, count: holding.row.count + 1)
         for key in samples(beginningWith: prefix) {
             let count = holding.replicas(of: key).primaries.count
-            let numbers = resolve(wanted, for: key).bounded(by: count)
-            needed[count] = max(needed[count], numbers.r, numbers.pr)
+            let consistency = resolve(wanted, for: key)
+            for database in database.map({ [$0] }) ?? Database.allCases {
+                needed[count] = max(
+                    needed[count], scanned(count, at: consistency, for: key, in: database))
+            }
         }
         return needed.indices.filter { needed[$0] > 0 }.map {
             ScanQuorum(needed: needed[$0], of: Array(holding.row.prefix($0)))
@@ -141,24 +160,23 @@ public struct ConsistencyRules: Sendable {
     /// The same in a cluster of any number of regions: only global keys need remote replicas.
     ///
     /// - Parameter local: the partition's replicas in the coordinator's home region.
-    /// - Parameter database: nil for all.
     public func quorumsOfScan(
         _ wanted: ConsistencyOverride, _ holding: Holding, local: [NodeNumber], prefix: [UInt8],
         in database: Database?
     ) -> [ScanQuorum] {
-        guard let scopes else { return quorumsOfScan(wanted, holding, prefix: prefix) }
+        guard let scopes else {
+            return quorumsOfScan(wanted, holding, prefix: prefix, in: database)
+        }
         var (near, all) = (0, 0)
         for key in samples(beginningWith: prefix) {
             let consistency = resolve(wanted, for: key)
             for database in database.map({ [$0] }) ?? Database.allCases {
                 if scopes.access(to: key, in: database).0 == .local {
-                    let numbers = consistency.bounded(by: local.count)
-                    near = max(near, numbers.r, numbers.pr)
+                    near = max(near, scanned(local.count, at: consistency, for: key, in: database))
                 } else {
                     let count = holding.row.count
-                    let numbers = consistency.spanning(count, eachRegionHaving: n).bounded(
-                        by: count)
-                    all = max(all, numbers.r, numbers.pr)
+                    let spanning = consistency.spanning(count, eachRegionHaving: n)
+                    all = max(all, scanned(count, at: spanning, for: key, in: database))
                 }
             }
         }
