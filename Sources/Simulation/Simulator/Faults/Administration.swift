@@ -54,11 +54,12 @@ struct Administration {
     /// - Returns: whose place it is; nil where there is none.
     mutating func startWiped(_ drawn: Int) -> Int? {
         let running = cluster.activeNodes
-        let voters = cluster.governance.status(of: drawn)?.voters ?? []
-        let node =
-            voters.contains(cluster[drawn].number)
-            ? drawn : running.first { voters.contains(cluster[$0].number) }
-        guard let node, running.contains(node), running.count > 1,
+        // A node that is behind may take itself for a voter when it has become a learner.
+        let electorates = running.compactMap { cluster.governance.status(of: $0)?.voters }
+        let voters = running.filter { node in
+            electorates.allSatisfy { $0.contains(cluster[node].number) }
+        }
+        guard let node = voters.contains(drawn) ? drawn : voters.first, running.count > 1,
             let topology = cluster[node].process?.control.topology,
             let description = topology.member(cluster[node].number)?.description,
             cluster.nodes.contains(where: { $0.index != node && $0.disk.hasLastingValues })
