@@ -138,6 +138,10 @@ public struct Raft: Sendable {
     public var isVoter: Bool { electorate.isVoter(node) }
     /// Whether everything that this node has is committed.
     public var isSettled: Bool { commitIndex == log.last.index }
+    /// The commands after the commit index, oldest first.
+    public var unappliedCommands: [[UInt8]] {
+        log.entries.filter { $0.index > commitIndex }.compactMap(\.payload.command)
+    }
     /// Whether enough can be dropped from the log that it is worth a snapshot.
     public var wantsCompaction: Bool {
         commitIndex > log.snapshot.position.index

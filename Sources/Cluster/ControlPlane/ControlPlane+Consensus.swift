@@ -118,6 +118,21 @@ extension ControlPlane {
         }
     }
 
+    /// Adopts the topology that admitted a node, if the log names the node and the stored topology
+    /// does not: the log's write can overtake the topology's. A node in doubt waits for that node,
+    /// so no leader may ever commit the entry again. It is committed, because a leader names only
+    /// members of a committed topology.
+    mutating func recallAdmission(now: Now, into effects: inout [Effect]) {
+        guard !raft.isSure, let served = member.topology, var topology = agreed,
+            let stranger = raft.electorate.nodes.max(), served.standing(of: stranger) == .unknown
+        else { return }
+        for command in raft.unappliedCommands where topology.standing(of: stranger) == .unknown {
+            topology = (try? Topology.agreed(command, after: topology)) ?? topology
+        }
+        guard topology.standing(of: stranger) != .unknown else { return }
+        tell(.received(topology), now: now, into: &effects)
+    }
+
     /// Decides whose answers a node in doubt waits for: not those of members that have left.
     mutating func chooseWitnesses(now: Now) {
         guard !raft.isSure, let topology = member.topology else { return }

@@ -230,6 +230,7 @@ public struct ControlPlane: Sendable {
             tell(.inspected(preparation, isEmpty: isEmpty), now: now, into: &effects)
         case .ticked:
             tell(.ticked, now: now, into: &effects)
+            recallAdmission(now: now, into: &effects)
             chooseWitnesses(now: now)
             agree(.ticked, now: now, into: &effects)
             noteAbsent(now: now)

@@ -9,13 +9,16 @@ import Testing
 /// A node that was admitted and never got the response.
 @Suite struct ReadmissionTests {
     /// The restored voters wait for its answer, and it needs their response before it can give one.
-    @Test(arguments: [1, 2])
-    func `it is readmitted without a leader while restored voters wait for it`(voters: Int) throws {
+    @Test(arguments: [1, 2], [false, true])
+    func `it is readmitted without a leader while restored voters wait for it`(
+        voters: Int, isInLogOnly: Bool
+    ) throws {
         var options = Cluster.Options()
         options.nodes = voters
         let cluster = try Cluster(options)
         cluster.addNode()
         let joiner = voters + 1
+        let earlier = cluster[1].disk.facts.topology
         let response = Network.Way(from: 1, to: joiner)
         cluster.network.rules[response] = .lose
         cluster.governance.join(joiner, at: 1)
@@ -24,7 +27,9 @@ import Testing
         try #require(!cluster[joiner].isRunning)
         for voter in 1...voters { cluster.stop(voter) }
         for voter in 1...voters {
-            cluster.putBack(voter, to: cluster[voter].disk)
+            var disk = cluster[voter].disk
+            if isInLogOnly { disk.facts.topology = earlier }
+            cluster.putBack(voter, to: disk)
             cluster.start(voter)
         }
         cluster.network.rules[response] = nil
