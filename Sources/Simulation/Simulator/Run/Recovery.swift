@@ -64,10 +64,14 @@ struct Recovery {
         if comesToRest() { scanner.countKeys() }
     }
 
-    /// A fetch whose request was lost pins its entry until it times out.
+    /// A fetch whose request was lost pins its entry until it times out, and background work may
+    /// be waiting for the disk.
     func awaitEmptyQueues() {
         cluster.wait(msMax: Self.restMsMax, stepMs: 100) {
-            cluster.shards.allSatisfy { $0.plane.leftovers.isEmpty && $0.plane.inFlightCount == 0 }
+            cluster.shards.allSatisfy {
+                $0.plane.leftovers.isEmpty && $0.plane.inFlightCount == 0
+                    && $0.plane.parkedCount == 0 && $0.pass.heldCount == 0
+            }
         }
     }
 
