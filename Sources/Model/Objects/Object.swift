@@ -192,6 +192,13 @@ public struct Object: Sendable, Equatable {
         return true
     }
 
+    /// Whether `forgetEntries` would leave out anything but expired values.
+    public func dependsOnEntries(untilMs: UInt64, notIn known: CausalContext) -> Bool {
+        var rest = self
+        if collections == nil { rest.entries.removeAll(where: \.content.hasExpired) }
+        return rest.forgetEntries(untilMs: untilMs, notIn: known)
+    }
+
     /// The actors of these nodes that the context speaks of, and of which nothing is alive.
     public func idleActors(of nodes: Set<NodeNumber>) -> [Actor] {
         guard !nodes.isEmpty, collections == nil else { return [] }

@@ -480,6 +480,33 @@ import Testing
         #expect(reads.map { cluster.clients[$0].reply } == [.null, .bulk(Array("v".utf8))])
     }
 
+    /// The replica has missed the purge of the old value, and has the write after it.
+    @Test(arguments: [true, false])
+    func `an old value beside a new one is undecided unless it has expired`(hasExpired: Bool) throws
+    {
+        let cluster = try makeCluster(nodes: 2) { $0.n = 2 }
+        let key = ObjectKey(Array("k".utf8))
+        cluster.submit(hasExpired ? "SET k v PX 1" : "SET k v", at: 1)
+        cluster.wait(ms: 50)
+        cluster.sweepAll()
+        cluster.wait(ms: 50)
+        var object = try #require(cluster.held(key, by: 2))
+        try #require(object.hasValue != hasExpired)
+        let backup = backUp(2, cluster)
+        if !hasExpired { cluster.submit("DEL k", at: 1) }
+        try wait(cluster) { cluster[1].disk.keys.isEmpty }
+        #expect(cluster.ask("INCR k", at: 1) == .integer(1))
+        _ = object.merge(try #require(cluster.held(key, by: 1)))
+        for node in 1...2 { cluster.stop(node) }
+        cluster.putBack(2, to: backup)
+        cluster[2].disk.tamper(key) { $0 = object.encoded() }
+        cluster[1].disk.tamper(key) { $0 = Disk.lostInBlock }
+        for node in 1...2 { cluster.start(node) }
+        cluster.wait(ms: 10_000)
+        #expect(cluster[2].disk.gaps.isEmpty == hasExpired)
+        if hasExpired { #expect(cluster.ask("GET k", at: 1) == .bulk(Array("1".utf8))) }
+    }
+
     @Test func `a key that no other replica can read keeps its partition unverified`() throws {
         let (cluster, backup) = try purged()
         let key = ObjectKey(Array("k1".utf8))

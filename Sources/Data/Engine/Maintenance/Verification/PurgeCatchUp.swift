@@ -110,11 +110,12 @@ struct PurgeCatchUp: MaintenanceJob {
         let record: [UInt8] = if case .record(let record) = fetch.response { record } else { [] }
         var theirs = Delta(head: object, headRecord: record)
         if fetch.witnesses != nil {
-            var own = store.copy(of: handle)
+            let own = store.copy(of: handle)
             let partition = context.routing.partition(of: fetch.key)
             let watermarkMs = max(
                 fetch.source.watermarkMs, context.routing.unverified.watermarkMs(of: partition))
-            if own.hasValue, own.forgetEntries(untilMs: watermarkMs, notIn: theirs.head.context) {
+            let known = theirs.head.context
+            if own.hasValue, own.dependsOnEntries(untilMs: watermarkMs, notIn: known) {
                 context.routing.unverified.setUndecided(true, partition)
                 return end(fetch, isDecided: false, &context)
             }
@@ -122,8 +123,10 @@ struct PurgeCatchUp: MaintenanceJob {
                 store.dropPurged(of: &theirs, handle: handle, context)
             }
         }
+        // Only a source's response shows what was purged.
+        let purgedMs = fetch.witnesses == nil ? fetch.source.watermarkMs : 0
         let isDecided = store.catchUpWithPurge(
-            handle: handle, watermarkMs: fetch.source.watermarkMs, theirs, &context)
+            handle: handle, watermarkMs: purgedMs, theirs, &context)
         end(fetch, isDecided: isDecided, &context)
     }
 
