@@ -144,6 +144,24 @@ import Testing
         #expect((0..<3).map { held($0)?.cellCount } == [1, 1, 1])
     }
 
+    @Test func `a read removes no field whose renewal only one primary has`() {
+        let fields = (0..<50).map { "f\($0)" }
+        ask("HSET big live 1 " + fields.map { $0 + " v" }.joined(separator: " "), at: 0)
+        ask("HPEXPIRE big 30000 FIELDS 50 " + fields.joined(separator: " "), at: 0)
+        stop(1, 2)
+        cluster.wait(ms: 20_000)
+        #expect(ask("HPERSIST big FIELDS 1 f0", at: 0) == .array([.integer(1)]))
+        let informed = (1...5).filter { !primaries[1...].contains($0) }
+        for node in informed { cluster.stop(node) }
+        start(1, 2)
+        cluster.wait(ms: 10_000)
+        #expect(ask("HLEN big", at: 1) == .integer(1))
+        cluster.wait(ms: 200)
+        for node in informed { cluster.start(node) }
+        cluster.wait(ms: 5000)
+        #expect(ask("HGET big f0", at: 1) == .bulk(Array("v".utf8)))
+    }
+
     @Test func `a deleted collection leaves no page`() {
         for count in [20, 300] {
             fill(count)

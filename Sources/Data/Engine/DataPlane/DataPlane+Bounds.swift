@@ -66,12 +66,16 @@ extension DataPlane {
 
     /// A linearizable key's leader removes expired fields by itself.
     ///
-    /// The removal would beat a renewal that it has not seen, so a side of a network partition
-    /// sweeps only with a majority of the primaries in every region.
+    /// The removal would beat a renewal that it has not seen, and one that fallback nodes have
+    /// acknowledged may be on a single primary. So a sweep reads all primaries, and does not begin
+    /// while a region is cut off.
     mutating func sweep(_ key: ObjectKey) {
         let replicas = context.routing.replicas(of: key)
         guard replicas.isServedHere, !context.routing.access(to: key).isLogged,
             !coordination.isLeaving,
+            replicas.nodes[..<replicas.primaries].allSatisfy({
+                $0 == context.routing.node || context.routing.canReach($0)
+            }),
             context.routing.regionShortfall(of: replicas, .eachRegion) == nil
         else { return }
         submit(.sweep, on: key, as: .eviction(0), replicas)
@@ -82,7 +86,7 @@ extension DataPlane {
     ) {
         var quorums = context.routing.keyspaces.quorums(of: key.bytes) ?? Quorums()
         (quorums.r, quorums.w) = (quorums.r ?? .quorum, quorums.w ?? .quorum)
-        if case .eviction(0) = origin { quorums.pr = .quorum }
+        if case .eviction(0) = origin { (quorums.r, quorums.pr) = (.all, .all) }
         let consistency = Consistency(r: 1, w: 1, timeoutMs: context.settings.requestTimeoutMs)
             .replaced(by: quorums).among(replicas.primaries)
         coordination.submit(
