@@ -31,6 +31,21 @@ import Testing
         #expect(admits(Self.one, atS: 13))
     }
 
+    @Test mutating func `two nodes whose exchanges never succeed do not keep a third out`() {
+        let third = NodeNumber(rawValue: 4)
+        #expect(admits(Self.one, atS: 1))
+        #expect(!admits(Self.other, atS: 1) && !admits(third, atS: 1))
+        turns.release(Self.one, from: Self.partition, 2 * Self.second)
+        #expect(!admits(Self.one, atS: 2))
+        #expect(admits(Self.other, atS: 2))
+        turns.release(Self.other, from: Self.partition, 3 * Self.second)
+        #expect(!admits(Self.one, atS: 3))
+        #expect(admits(third, atS: 3))
+        // It falls silent, and its turn ends at 13 s.
+        #expect(!admits(Self.other, atS: 14))
+        #expect(admits(Self.one, atS: 14))
+    }
+
     @Test mutating func `whoever says nothing more has had its turn`() {
         #expect(admits(Self.one, atS: 1))
         #expect(admits(Self.other, to: PartitionID(rawValue: 6), atS: 2))

@@ -256,7 +256,7 @@ struct AntiEntropy: MaintenanceJob {
         }
         // The peer may have missed something since the exchange began.
         guard pair.isVerified else { return pairs.all[index].dueNs = nowNs + Self.retryNs }
-        turns.noteEqual(pair.peer, pair.partition)
+        turns.noteEqual(pair.peer, pair.partition, nowNs)
         outbox.post(.hintedHandoff(.foundEqual(pair.peer, pair.partition)), &context)
         outbox.post(.verification(.foundEqual(pair.peer, pair.partition)), &context)
         if let sinceNs = awaitedSinceNs[pair.partition], !pair.isVerified(sinceNs: sinceNs) {

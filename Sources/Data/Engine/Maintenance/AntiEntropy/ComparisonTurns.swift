@@ -9,8 +9,17 @@ struct ComparisonTurns: Sendable {
         /// Whether the node has yet to come back for it.
         let isReserved: Bool
         let untilNs: UInt64
-        /// The first node that was refused meanwhile.
-        var next: NodeNumber?
+        /// The replicas that were refused, in the order of their first requests.
+        var waiting: [NodeNumber]
+
+        /// The turn that follows if this one ends at `endNs`.
+        func next(at endNs: UInt64) -> Turn? {
+            waiting.first.map {
+                Turn(
+                    node: $0, isReserved: true, untilNs: endNs + reservationNs,
+                    waiting: Array(waiting.dropFirst()))
+            }
+        }
     }
 
     /// A node that was refused retries within this time.
@@ -19,40 +28,42 @@ struct ComparisonTurns: Sendable {
     /// Looked up, never iterated.
     private var turns: [PartitionID: Turn] = [:]
 
+    private func turn(of partition: PartitionID, _ nowNs: UInt64) -> Turn? {
+        var turn = turns[partition]
+        while let over = turn, over.untilNs <= nowNs { turn = over.next(at: over.untilNs) }
+        return turn
+    }
+
     /// Whether `node` may continue comparing the partition with this replica.
     mutating func admit(_ node: NodeNumber, to partition: PartitionID, _ nowNs: UInt64) -> Bool {
-        var next: NodeNumber?
-        if let turn = turns[partition], turn.untilNs > nowNs {
-            guard turn.node == node else {
-                if turn.next == nil { turns[partition]?.next = node }
-                return false
-            }
-            next = turn.next
+        let current = turn(of: partition, nowNs)
+        if var current, current.node != node {
+            if !current.waiting.contains(node) { current.waiting.append(node) }
+            turns[partition] = current
+            return false
         }
         turns[partition] = Turn(
-            node: node, isReserved: false, untilNs: nowNs + AntiEntropy.timeoutNs, next: next)
+            node: node, isReserved: false, untilNs: nowNs + AntiEntropy.timeoutNs,
+            waiting: current?.waiting ?? [])
         return true
     }
 
-    /// Ends the node's turn, if it has begun one. The node that was refused is next.
+    /// Ends the node's turn, if it has begun one.
     mutating func release(_ node: NodeNumber, from partition: PartitionID, _ nowNs: UInt64) {
-        if let turn = turns[partition], turn.node == node, !turn.isReserved {
-            turns[partition] = turn.next.map {
-                Turn(node: $0, isReserved: true, untilNs: nowNs + Self.reservationNs, next: nil)
-            }
+        if let turn = turn(of: partition, nowNs), turn.node == node, !turn.isReserved {
+            turns[partition] = turn.next(at: nowNs)
         }
     }
 
     /// A node that was found equal needs no turn.
-    mutating func noteEqual(_ node: NodeNumber, _ partition: PartitionID) {
-        if turns[partition]?.next == node { turns[partition]?.next = nil }
-        if let turn = turns[partition], turn.node == node, turn.isReserved {
-            turns[partition] = nil
-        }
+    mutating func noteEqual(_ node: NodeNumber, _ partition: PartitionID, _ nowNs: UInt64) {
+        guard var turn = turn(of: partition, nowNs) else { return }
+        turn.waiting.removeAll { $0 == node }
+        turns[partition] = turn.node == node && turn.isReserved ? turn.next(at: nowNs) : turn
     }
 
     /// If so, starting an exchange from here as well would send everything twice.
     func isTaken(_ partition: PartitionID, _ nowNs: UInt64) -> Bool {
-        turns[partition].map { $0.untilNs > nowNs } ?? false
+        turn(of: partition, nowNs) != nil
     }
 }
