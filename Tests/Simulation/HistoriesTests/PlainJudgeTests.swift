@@ -323,6 +323,19 @@ import Testing
         }
     }
 
+    @Test func `a deletion that finds nothing has had an effect only if a flush has met it`() {
+        for (flushed, kinds) in [(22...28, []), (32...40, [.stale])]
+            as [(ClosedRange<Int64>, [Defect.Kind])]
+        {
+            var history = PlainHistory()
+            history.add("SET k a", .ok, 0...5)
+            history.add("DEL k", .integer(0), 10...30)
+            history.add("GET k", .nothing, 12...14)
+            history.add("FLUSHALL k", .ok, flushed)
+            #expect(history.kinds() == kinds)
+        }
+    }
+
     @Test func `what a disk has lost is not asked for`() {
         let history = PlainHistory(("SET k 1", .ok), ("SET k 2", .ok), ("GET k", .text("1")))
         #expect(history.kinds(damagedNs: 16_000_000) == [])

@@ -92,7 +92,8 @@ public struct PlainJudge {
     // MARK: What majorities promise
 
     private func judgeStrictly(_ acts: [Act], _ judgement: inout Judgement) {
-        let superseding = Superseding(rules, acts, damagedNs: damagedNs)
+        let repeatable = repeatable(acts)
+        let superseding = Superseding(rules, acts, repeatable: repeatable, damagedNs: damagedNs)
         var places: [UInt64: Int] = [:]
         for (place, measure) in judgement.measures.enumerated() { places[measure.number] = place }
         func raise(_ act: Act, to measure: Measure) {
@@ -105,14 +106,14 @@ public struct PlainJudge {
             judgement.defects.append(defect(.stale, act, text))
         }
         if judgement.defects.isEmpty, superseding.isLiteral,
-            let (act, text) = Zones(acts + repeatable(acts), damagedNs: damagedNs).fault
+            let (act, text) = Zones(acts + repeatable, damagedNs: damagedNs).fault
         {
             judgement.defects.append(defect(.stale, act, text))
         }
         // One fault is enough, and says more.
         guard judgement.defects.isEmpty else { return }
         var (steps, options) = (roles(acts, .required), roles(acts, .possible))
-        options += repeatable(acts).map { step($0, endNs: $0.record.endNs) }
+        options += repeatable.map { step($0, endNs: $0.record.endNs) }
         if rules.keepsOrder { order(&steps) }
         options.sort { $0.call.calledNs < $1.call.calledNs }
         let hinted = acts.filter { $0.touchesDeadline && $0.record.mayUseFallbacks && !$0.isStrict }

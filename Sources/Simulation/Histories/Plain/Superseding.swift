@@ -6,6 +6,8 @@
 struct Superseding {
     private let rules: JudgeRules
     private let acts: [Act]
+    /// Those that may have written before a flush, whatever their answers say.
+    private let repeatable: [Act]
     private let damagedNs: Int64
     /// Whether every value is one that some command brings along.
     let isLiteral: Bool
@@ -19,9 +21,10 @@ struct Superseding {
         var number: UInt64?
     }
 
-    init(_ rules: JudgeRules, _ acts: [Act], damagedNs: Int64) {
+    init(_ rules: JudgeRules, _ acts: [Act], repeatable: [Act], damagedNs: Int64) {
         self.rules = rules
         self.acts = acts
+        self.repeatable = repeatable
         self.damagedNs = damagedNs
         isLiteral = !acts.contains { $0.command.derivesValue }
         overwrites = acts.filter { act in
@@ -59,7 +62,8 @@ struct Superseding {
     /// Why there may be nothing.
     private func absences(_ read: Act) -> [Source] {
         var sources = [Source(endNs: .min, w: read.record.numbers.n)]
-        for act in acts where act.record.calledNs <= read.record.endNs && act.mayHaveWritten {
+        for act in acts.filter(\.mayHaveWritten) + repeatable
+        where act.record.calledNs <= read.record.endNs {
             switch act.command {
             case .delete, .deleteUnchanged, .getDelete, .flush:
                 sources.append(
