@@ -53,6 +53,12 @@ import Testing
         #expect(allowed("", "b", "c", "bc", "ac", "abc") == ["c", "bc"])
     }
 
+    @Test mutating func `a failed move hides an element only while it runs`() {
+        run("RPUSH k a", at: 10, .integer(1))
+        run("LMOVE k other LEFT RIGHT", at: 20, .error("DISKFULL full [outcome=not-done]"))
+        #expect([15, 20, 25].filter { allows("LLEN k", at: $0, .integer(0)) } == [20])
+    }
+
     @Test mutating func `a rename keeps its source only if another write interrupts it`() {
         run("SADD k a", at: 10, .integer(1))
         run("RENAME k other", at: 20, .ok)

@@ -21,6 +21,8 @@ struct MergeModel {
 
     /// By key. Looked up and never iterated.
     private var writes: [String: [Write]] = [:]
+    /// Moves that have failed. Each may have popped an element and reinserted it.
+    private let undoneMoves: [Call]
     private let evictable: [String]
     private let usesMajority: (Call) -> Bool
 
@@ -29,6 +31,9 @@ struct MergeModel {
     ///   - usesMajority: whether the call's quorums were majorities of its keys' primaries.
     init(_ calls: [Call], evictable: [String] = [], usesMajority: @escaping (Call) -> Bool) {
         (self.evictable, self.usesMajority) = (evictable, usesMajority)
+        undoneMoves = calls.filter {
+            $0.isNotDone && $0.end?.reply.isError == true && $0.commands[0][0].hasSuffix("LMOVE")
+        }
         let all = calls.filter { !$0.isNotDone }.flatMap(Self.steps).flatMap { step, meaning in
             meaning.writes.map { (step: step, write: $0) }
         }
@@ -74,10 +79,19 @@ struct MergeModel {
             && (later.call.isFinal || usesMajority(write.step.call) && usesMajority(later.call))
     }
 
+    /// Whether the step may see the pop of a failed move without the reinsertion.
+    private func maySeeUndoneMove(_ step: Step, from key: String) -> Bool {
+        undoneMoves.contains { move in
+            let isOver = move.precedes(step.call) && (step.call.isFinal || usesMajority(move))
+            return move.commands[0][1] == key && move.ticks.start <= step.call.ticks.end && !isOver
+        }
+    }
+
     private func bounds(of key: String, at step: Step) -> Bounds {
         let all = writes[key, default: []].filter { $0.step.mayPrecede(step) }
         let (removals, adds) = (all.filter(\.change.isRemoval), all.filter { !$0.change.isRemoval })
         let seen = all.filter { sees(step, $0) }
+        let mayLackAny = evictable.contains(key) || maySeeUndoneMove(step, from: key)
         var bounds = Bounds()
         for add in adds {
             let name = add.change.name
@@ -93,7 +107,7 @@ struct MergeModel {
             }
             if !isSuperseded { bounds.possible.append(add.change) }
             let rivals = removals.filter { $0.change.concerns(name) }
-            if let name, !evictable.contains(key), sees(step, add),
+            if let name, !mayLackAny, sees(step, add),
                 rivals.allSatisfy({ $0.step.call.precedes(add.step.call) })
             {
                 bounds.certain.insert(name)
