@@ -46,6 +46,13 @@ import Testing
         #expect(admits(Self.one, atS: 14))
     }
 
+    @Test mutating func `this replica may send between two turns`() {
+        #expect(admits(Self.one, atS: 1) && !admits(Self.other, atS: 1))
+        #expect(turns.isTaken(Self.partition, Self.second))
+        turns.release(Self.one, from: Self.partition, 2 * Self.second)
+        #expect(!turns.isTaken(Self.partition, 2 * Self.second))
+    }
+
     @Test mutating func `whoever says nothing more has had its turn`() {
         #expect(admits(Self.one, atS: 1))
         #expect(admits(Self.other, to: PartitionID(rawValue: 6), atS: 2))

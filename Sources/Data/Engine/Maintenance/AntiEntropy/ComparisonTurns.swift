@@ -62,8 +62,9 @@ struct ComparisonTurns: Sendable {
         turns[partition] = turn.node == node && turn.isReserved ? turn.next(at: nowNs) : turn
     }
 
-    /// If so, starting an exchange from here as well would send everything twice.
+    /// If so, starting an exchange from here as well would send everything twice. A reserved turn
+    /// does not count, or replicas that only lack something could keep this one from sending it.
     func isTaken(_ partition: PartitionID, _ nowNs: UInt64) -> Bool {
-        turn(of: partition, nowNs) != nil
+        turn(of: partition, nowNs)?.isReserved == false
     }
 }
