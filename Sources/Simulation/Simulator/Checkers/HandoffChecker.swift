@@ -12,6 +12,8 @@ final class HandoffChecker: Checker {
     private(set) var cases = 0
     /// After its timeout, for the hints of a write to reach the disk.
     private static let storingNs: UInt64 = 1_000_000_000
+    /// How long a coordinator waits for a replica in another region before it keeps a hint.
+    private static let remoteTimeoutMs: UInt64 = 4000
     /// The writes that some replica lacked when their coordinator exited, too soon to have hints.
     private var orphans: Set<UInt64> = []
 
@@ -56,9 +58,10 @@ final class HandoffChecker: Checker {
             guard let value = write.value else { continue }
             let dots = cluster.ledger.dots(of: value, write.key)
             guard dots.contains(where: { $0.actor.node == cluster[node].number }) else { continue }
-            var dueNs =
-                (write.endedNs ?? cluster.timeNs) + UInt64(write.consistency.timeoutMs) * 1_000_000
-                + Self.storingNs
+            let timeoutMs = max(
+                UInt64(write.consistency.timeoutMs),
+                cluster.options.regions == nil ? 0 : Self.remoteTimeoutMs)
+            var dueNs = (write.endedNs ?? cluster.timeNs) + timeoutMs * 1_000_000 + Self.storingNs
             for period in cluster.outages.periods
             where period.part == .slow(node) && period.startNs <= dueNs {
                 dueNs = max(dueNs, period.endNs)
