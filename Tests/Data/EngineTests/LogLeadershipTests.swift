@@ -75,15 +75,24 @@ import Testing
         #expect(try leaders(test) == [test.replicas("k")[0]])
     }
 
-    @Test(arguments: [1, 2])
-    func `the link between two of three regions is down`(other: Int) throws {
+    /// With the later seeds, a command gets the key's lock just before its first timeout ends.
+    @Test(arguments: [1, 2], [1, 3, 11] as [UInt64])
+    func `the link between two of three regions is down`(other: Int, seed: UInt64) throws {
         let layout = RegionLayout(sizes: [3, 4, 3], delayMs: 20)
-        // With most seeds, a command times out while ten clients' transactions contend for the key.
-        let test = try makeCluster(nodes: layout.nodeCount, regions: layout, seed: 13)
+        let test = try makeCluster(nodes: layout.nodeCount, regions: layout, seed: seed)
         let links = test.cluster.members(in: 0).flatMap { one in
             test.cluster.members(in: other).map { (one.index, $0.index) }
         }
         try expectStableLeader(test, cutting: links)
+    }
+
+    /// Each holds the lock for several round trips between regions, most of them prepared.
+    @Test(arguments: [1, 2, 3] as [UInt64])
+    func `commands outwait a line of transactions`(seed: UInt64) throws {
+        let layout = RegionLayout(sizes: [3, 4, 3], delayMs: 40)
+        let test = try makeCluster(nodes: layout.nodeCount, regions: layout, seed: seed)
+        let result = try run(["[INCR k, INCR k{k}]", "GET k", "INCR k"], test, ms: 5000)
+        #expect(result.errors == [])
     }
 
     /// Place 3 stands for a node that is no replica.

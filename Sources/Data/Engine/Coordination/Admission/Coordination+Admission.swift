@@ -117,7 +117,8 @@ extension Coordination {
         case .heldWrites:
             let head = queues.head(of: lane)
             queues.setTimer(of: head, atNs: Self.holdLimitNs(of: queues[head].command))
-        case .epochGate, .transaction, .ownWrite, .restart, .log, .retry: break
+        case .log: setTimerToOutwait(queues.head(of: lane), context)
+        case .epochGate, .transaction, .ownWrite, .restart, .retry: break
         }
     }
 

@@ -136,6 +136,15 @@ extension Coordination {
         }
     }
 
+    /// Has `outwaitTransaction` look at a command well before its deadline, so that it has time to
+    /// run whenever its turn comes.
+    mutating func setTimerToOutwait(_ id: EntryID, _ context: borrowing ShardContext) {
+        let command = queues[id].command
+        let leftMs = min(command.request.consistency.timeoutMs, context.extensionMs) / 2
+        let atNs = command.deadlineNs - UInt64(leftMs) * 1_000_000
+        queues.setTimer(of: id, atNs: min(atNs, queues[id].timerNs))
+    }
+
     /// A command's timer has run out. Returns whether it waits for a transaction, and gets more
     /// time. Forwarded commands are refused instead, so that their sender grants that and sends
     /// them again.
@@ -154,9 +163,8 @@ extension Coordination {
             guard isHeld, command.request.consistency.timeoutMs < KeyQueues.waitMsMax else {
                 return false
             }
-            queues.extendTimeouts(
-                in: lane, by: max(context.settings.requestTimeoutMs, 100), context.now)
-            queues.setTimer(of: id, atNs: queues[id].command.deadlineNs)
+            queues.extendTimeouts(in: lane, by: context.extensionMs, context.now)
+            setTimerToOutwait(id, context)
             return true
         }
         guard
@@ -171,4 +179,9 @@ extension Coordination {
         if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
         return true
     }
+}
+
+extension ShardContext {
+    /// The time that a command gets each time it is found waiting for a transaction.
+    var extensionMs: UInt32 { max(settings.requestTimeoutMs, 100) }
 }

@@ -26,6 +26,8 @@ struct LeaderState: Sendable {
         /// Nil if an earlier leader has prepared it.
         var branch: Branch?
         var isPrepared = false
+        /// Its driver has given up or gone, so it stays until the decision can be reached.
+        var isRecovering = false
         var expiresNs: UInt64
 
         fileprivate mutating func renew(for holder: TransactionID, untilNs: UInt64) {

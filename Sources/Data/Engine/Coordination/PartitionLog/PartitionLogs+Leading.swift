@@ -121,6 +121,7 @@ extension PartitionLogs {
     ) {
         invariant(lock.isPrepared, "only a prepared lock needs recovery")
         context.counters.recoveries += 1
+        all[partition.index].state?.locks[lock.key]?.isRecovering = true
         all[partition.index].state?.locks[lock.key]?.expiresNs =
             context.now.monotonicNs + Self.recoveryPauseNs
         context.effects.append(.recoverTransaction(lock.id))

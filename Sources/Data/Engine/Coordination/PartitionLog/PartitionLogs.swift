@@ -58,9 +58,9 @@ struct PartitionLogs: Sendable {
         lockCount > 0 && all[index(of: key)].state?.locks[key] != nil
     }
 
-    /// Such a lock ends with its lease at the latest.
+    /// Such a lock is worth waiting for: it ends, or is being recovered, once its lease has ended.
     func isLockedByRunningTransaction(_ key: ObjectKey) -> Bool {
-        lockCount > 0 && all[index(of: key)].state?.locks[key]?.isPrepared == false
+        lockCount > 0 && all[index(of: key)].state?.locks[key]?.isRecovering == false
     }
 
     /// Whether it is locked, or has a write that is not applied yet.
