@@ -3,6 +3,7 @@ import MartletPlacement
 import MartletRESP
 import Testing
 
+@testable import MartletEngine
 @testable import MartletSimulator
 
 /// No request waits for a lock whose holder is waiting for that request.
@@ -59,6 +60,20 @@ import Testing
         #expect(
             try promptReplies(test, script).last
                 == .array([.array([.integer(2), .array([.bulk("l:a")])]), .bulk("2")]))
+    }
+
+    // MARK: Held writes
+
+    /// The key would otherwise stay locked for the whole lease.
+    @Test func `a node that holds writes lets its transaction end at another node`() throws {
+        let test = try SessionCluster(nodes: 4)
+        let replicas = test.replicas("k")
+        let driver = try #require((1...4).first { !replicas.contains($0) })
+        let script = try test.send("[GET k, SLEEP 100, GET k]", at: driver)
+        test.cluster.wait(ms: 50)
+        test.cluster.post(.writesHeld(true), to: driver, shard: 0)
+        #expect(try promptReplies(test, script) == [.array([.null, .ok, .null])])
+        #expect(try promptReplies(test, test.send("INCR k", at: replicas[0])) == [.integer(1)])
     }
 
     // MARK: Blocks on available keys

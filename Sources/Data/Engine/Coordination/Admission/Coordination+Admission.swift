@@ -88,7 +88,10 @@ extension Coordination {
             return .transaction(slot: request.key.position.slot)
         }
         // Other nodes may be writing under the new placement already, so reads wait too.
-        return areWritesHeld ? .heldWrites : nil
+        guard areWritesHeld else { return nil }
+        // A branch's node holds writes itself. A step that failed here would leave the key locked.
+        let hasHost = request.kind == .step && forwarding.branchHost(for: request, &context) != nil
+        return hasHost ? nil : .heldWrites
     }
 
     /// When a held command stops waiting, so that reads can still succeed.
