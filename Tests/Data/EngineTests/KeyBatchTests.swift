@@ -184,6 +184,22 @@ import Testing
         #expect(try stage.test.replies(client).allSatisfy { !$0.isError })
     }
 
+    @Test func `acknowledged keys that leave their batch take no room from commands`() throws {
+        let stage = try stage()
+        let (client, _) = try send(Self.set(1), until: .commit, stage)
+        inflict(.loss, on: 3, stage)
+        stage.cluster.wait(ms: 50)
+        #expect(try stage.reply(client) == "OK")
+        let before = try stage.test.plane(1).counters.unbatchedKeys
+        stage.hold(from: [1], to: [2])
+        stage.cut(3, from: [1])
+        stage.cluster.wait(ms: 20)
+        let plane = try stage.test.plane(1)
+        #expect(plane.counters.unbatchedKeys == before + UInt64(Self.keys.count))
+        // The decision may be being removed.
+        #expect(plane.inFlightCount <= 1)
+    }
+
     private func inflict(_ fault: Fault, on node: Int, _ stage: StagedCluster) {
         switch fault {
         case .loss: _ = stage.cluster.network.takeHeld(.init(from: 1, to: node))

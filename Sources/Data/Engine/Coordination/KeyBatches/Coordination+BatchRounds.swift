@@ -180,7 +180,6 @@ extension Coordination {
                 of: participant.branches[at: index], then: reply, to: command.request, &replies,
                 &context)
         case .commit(let write, let locks):
-            if isAnswered { command.request.origin = .nobody }
             replicate(again: write, for: command, member.replicas, isAnswered, &store, &context)
             let peers = locks.places.subtracting(member.replicas.ownPlace)
             release(
@@ -198,7 +197,11 @@ extension Coordination {
             origin: command.request.origin, reply: write.reply, arrivedNs: command.arrivedNs)
         var round = WriteRound(
             write.record, for: command, recipients, replicas, untilNs: command.deadlineNs, context)
-        if !isAnswered { round.replay = WriteRound.Replay(command, beside: writes.bytes) }
+        if isAnswered {
+            round.quorum.markDecided()
+        } else {
+            round.replay = WriteRound.Replay(command, beside: writes.bytes)
+        }
         round.describe(write.needs, size: write.size, command.request, &context)
         // This node's own copy counts once the next batch is written.
         context.batches.noteStore()
@@ -250,9 +253,4 @@ extension Coordination {
             }
         }
     }
-}
-
-extension Request.Origin {
-    /// Its reply is dropped.
-    fileprivate static let nobody = Request.Origin.eviction(0)
 }

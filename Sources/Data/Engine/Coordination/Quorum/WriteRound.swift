@@ -252,7 +252,7 @@ struct WriteRounds: Sendable {
 
     @inline(__always)
     mutating func insert(_ round: consuming WriteRound) -> UInt64 {
-        commandCount += round.commandCount
+        if round.isAnswered { lingeringCount += 1 } else { commandCount += round.commandCount }
         bytes += round.record.count
         return rounds.insert(round)
     }
