@@ -48,6 +48,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 62_013_085, RunSpec())).findings == [])
     }
 
+    /// In this run the removal is aborted while a write with `w=EACH` takes its locks.
+    @Test func `a write need not wait for a region that was leaving when it began`() throws {
+        #expect(try SimulationResult(Plan(seed: 76_008_265, RunSpec())).findings == [])
+    }
+
     /// In this run two transactions begin to lock a key at different replicas, and retry in step.
     @Test func `transactions that have deadlocked do not do so again`() throws {
         #expect(try SimulationResult(Plan(seed: 66_003_644, RunSpec())).findings == [])

@@ -54,8 +54,11 @@ final class AcknowledgementChecker: Checker {
         // What was begun by one topology may be answered when others are in force.
         var epoch = dots.compactMap { scene.cluster.ledger.fact(operation.key, $0)?.origin.epoch }
             .min()
-        // A write uses the replicas of the read before it, which may have had the former scope.
-        if scene.cluster.epochs.haveRegionsChanged(since: operation) {
+        // A write uses the replicas of the read before it, which may have had the former scope,
+        // or have left out a region that was leaving.
+        if scene.cluster.epochs.haveRegionsChanged(since: operation)
+            || scene.cluster.epochs.hasRegionReturned(since: operation)
+        {
             epoch = min(epoch ?? 0, operation.epoch)
         }
         var lack: String?

@@ -73,6 +73,14 @@ struct TopologyHistory {
         }
     }
 
+    /// Whether the removal of a region has been aborted since it began.
+    func hasRegionReturned(since operation: History.Operation) -> Bool {
+        let regions = since(operation).map(\.topology.regions)
+        return (regions.first?.all ?? []).contains { region in
+            region.state == .leaving && regions.contains { $0[region.name]?.state == .joining }
+        }
+    }
+
     /// Whether its key was on its way to other replicas at any time since it began.
     func hasMoved(since operation: History.Operation) -> Bool {
         since(operation).contains { $0.topology.replicas(of: operation.key).transfer != nil }
