@@ -47,6 +47,11 @@ import Testing
         #expect(Set(prints).count == 5)
     }
 
+    /// In this run a client keeps sending while members join and leave an empty cluster.
+    @Test func `held commands do not keep a node from reporting that it is empty`() throws {
+        #expect(try SimulationResult(Plan(seed: 77_011_515, RunSpec())).findings == [])
+    }
+
     /// From the last seed on, to meet the runs of the other test in the middle.
     @Test func `every checker sees its case, and every kind of fault is made`() throws {
         var exercise = Exercise()

@@ -178,16 +178,14 @@ struct Governance {
         runControlEffects(index)
     }
 
-    /// Answers the authority once no client's write is under way.
+    /// Answers the authority once no client's write is under way. Held commands do not count.
     func checkInspections(_ index: Int) {
         guard let process = cluster[index].process, !process.inspections.isEmpty else { return }
         let isEmpty = cluster[index].disk.records.isEmpty
         guard
             !isEmpty
                 || process.unwritten.isEmpty
-                    && process.shards.allSatisfy({
-                        $0.plane.inFlightCount == 0 && $0.plane.parkedCount == 0 && $0.isIdle
-                    })
+                    && process.shards.allSatisfy({ $0.plane.writesInFlightCount == 0 && $0.isIdle })
         else { return }
         let inspections = process.inspections
         process.inspections = []
