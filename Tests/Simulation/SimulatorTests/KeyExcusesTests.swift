@@ -165,4 +165,9 @@ import Testing
         }
         #expect([checker.cases, scene.shares.excuses.total] == [3, 1])
     }
+
+    /// In this run a node that has yet to learn of a flush replaces a value written after it.
+    @Test func `a write during a flush need not remove the value that it has seen`() throws {
+        #expect(try SimulationResult(Plan(seed: 78_015_811, RunSpec())).findings == [])
+    }
 }

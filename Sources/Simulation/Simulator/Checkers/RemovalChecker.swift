@@ -89,15 +89,18 @@ final class RemovalChecker: Checker {
         for key in scene.history.keys where StringKey(of: key) == .siblings {
             guard let object = scene.cluster.settled(key) else { continue }
             if scene.excuses(self, .contextPruned, if: scene.mayBePruned(key)) { continue }
-            var replaced = CausalContext()
+            var (replaced, despiteFlushes) = (CausalContext(), CausalContext())
             for operation in scene.history.operations(on: key) where operation.isAcknowledged {
                 guard let seen = operation.seen else { continue }
                 replaced.merge(seen)
+                if scene.flushes.fate(of: operation) != .open { despiteFlushes.merge(seen) }
                 scene.shares.noteJudged(operation.number, by: name)
             }
             for entry in object.entries where replaced.contains(entry.dot) {
-                guard !scene.hasLostAcknowledgedCopy(of: key) else {
-                    scene.excuse(self, .copyLost)
+                // A write that a flush has removed may have seen one that is ordered after it.
+                if scene.excuses(self, .flushed, if: !despiteFlushes.contains(entry.dot))
+                    || scene.excuses(self, .copyLost, if: scene.hasLostAcknowledgedCopy(of: key))
+                {
                     continue
                 }
                 scene.fail(self, "\(Text.show(key.bytes)): \(entry.dot) was replaced and is there")
