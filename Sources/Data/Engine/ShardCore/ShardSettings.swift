@@ -19,6 +19,8 @@ public struct ShardSettings: Sendable {
     public var mode = ConsistencyMode.ordered
     /// The node's request timeout. Locks last and are waited for at least as under it.
     public var requestTimeoutMs: UInt32 = 0
+    /// The time that a command gets each time it is found waiting for a transaction.
+    var extensionMs: UInt32 { max(requestTimeoutMs, 100) }
     /// Bytes of decoded objects held in memory.
     public var cacheBytesMax: Int
     /// Beyond this, a context's oldest actors are pruned.

@@ -256,7 +256,7 @@ extension Forwarding {
             } else if refusal == .locked {
                 // A round on a global key can take longer than one timeout, and serves only the
                 // commands that were there at its start.
-                let ms = context.extensionMs
+                let ms = context.settings.extensionMs
                 queues.extendTimeouts(
                     in: lane, by: context.isGlobal(command.request.key) ? 4 * ms : ms, context.now)
             } else if mayRetry {

@@ -140,7 +140,7 @@ extension Coordination {
     /// run whenever its turn comes.
     mutating func setTimerToOutwait(_ id: EntryID, _ context: borrowing ShardContext) {
         let command = queues[id].command
-        let leftMs = min(command.request.consistency.timeoutMs, context.extensionMs) / 2
+        let leftMs = min(command.request.consistency.timeoutMs, context.settings.extensionMs) / 2
         let atNs = command.deadlineNs - UInt64(leftMs) * 1_000_000
         queues.setTimer(of: id, atNs: min(atNs, queues[id].timerNs))
     }
@@ -163,7 +163,7 @@ extension Coordination {
             guard isHeld, command.request.consistency.timeoutMs < KeyQueues.waitMsMax else {
                 return false
             }
-            queues.extendTimeouts(in: lane, by: context.extensionMs, context.now)
+            queues.extendTimeouts(in: lane, by: context.settings.extensionMs, context.now)
             setTimerToOutwait(id, context)
             return true
         }
@@ -179,9 +179,4 @@ extension Coordination {
         if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
         return true
     }
-}
-
-extension ShardContext {
-    /// The time that a command gets each time it is found waiting for a transaction.
-    var extensionMs: UInt32 { max(settings.requestTimeoutMs, 100) }
 }
