@@ -88,6 +88,27 @@ import Testing
         #expect(try test.ask("MGET a b", at: 3).strings == ["8", "13"])
     }
 
+    @Test(arguments: [ConsistencyMode.ordered, .available])
+    func `a key is served by a replica that has dropped its intent`(mode: ConsistencyMode) throws {
+        let test = try SessionCluster()
+        test.setKeyspace("k", mode: mode)
+        let call = try test.send("[RPUSH k1 a, RPUSH k2 b]")
+        for _ in 0..<1000
+        where try test.cluster[3].disk.intents.isEmpty
+            || test.plane(1).coordination.participant.intentRounds.count > 0
+        {
+            test.cluster.wait(ms: 1)
+        }
+        test.cluster.crash(3, losesPower: false)
+        #expect(try test.replies(call) == [.array([.integer(1), .integer(1)])])
+        test.cluster.wait(ms: 3000)
+        test.cluster.start(3)
+        test.cluster.wait(ms: 3000)
+        try #require(test.plane(3).coordination.lockService.intents.hasDropped)
+        #expect(try test.ask("CONSISTENCY R 3; LLEN k1") == .integer(1))
+        #expect(try test.ask("CONSISTENCY R 3; LPOP k2") == .bulk("b"))
+    }
+
     @Test func `a commit without a majority for its decision is counted`() throws {
         let test = try SessionCluster(nodes: 5)
         let nodes = test.replicas("{a}")

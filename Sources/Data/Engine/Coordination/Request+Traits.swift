@@ -19,6 +19,13 @@ extension Request {
         operation.countsAsAccess && (!consistency.leavesUseUnchanged || operation.name == "touch")
     }
 
+    /// How many replicas it reads; nil if a majority of the primaries is enough.
+    func readQuorum(beyondMajorityOf replicas: ReplicaSet) -> Int? {
+        let bounded = consistency.bounded(by: replicas.primaries)
+        let required = max(bounded.r, bounded.pr)
+        return required > replicas.primaries / 2 + 1 ? required : nil
+    }
+
     /// Rejecting it would waste the transaction's work, and keep its keys locked.
     var endsTransaction: Bool {
         operation.isDecision || operation.transactionStep != nil && claim == nil

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletRecords
 internal import MartletReplication
@@ -161,11 +162,13 @@ extension Coordination {
             id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
         _ = store.releaseSnapshot(result.handle)
         releaseLocks(of: result, &store, &context)
-        let usesMajorities = context.usesMajorities(result.replicas)
+        // Transactions that follow each other could refuse a round without locks for ever, and a
+        // replica that has dropped an intent does so for a minute.
+        let mustLock = context.routing.featureLevel >= .proposals
         for lane in queues.waitingLanes(of: result.queue) {
             for entry in queues.commands(in: lane)
             where queues[entry].command.request.claim?.mayWait == false
-                || usesMajorities && queues[entry].command.request.stableSinceNs != nil
+                || mustLock && queues[entry].command.request.stableSinceNs != nil
             {
                 respond(to: dequeue(entry).request.origin, TransactionStep.busy, &context)
             }
@@ -174,12 +177,11 @@ extension Coordination {
             } else {
                 let head = queues.head(of: lane)
                 queues[lockOf: head].wasRefused = true
-                // Transactions that follow each other could refuse a read for ever.
-                if usesMajorities, !result.isLocking,
-                    queues[head].command.request.operation.kind == .read,
-                    locksMajority(queues[head].command.request, result.replicas, context)
+                if mustLock, !result.isLocking, result.replicas.isHeldHere,
+                    case let request = queues[head].command.request, !request.isTransactionStep,
+                    replies.transactions.keptLocks(on: request.key) == nil
                 {
-                    queues[lockOf: head].need = .behindTransaction
+                    lockService.queueBehindTransaction(head, &queues, &context)
                 }
                 park(lane, in: .retry, &context)
             }

@@ -72,10 +72,12 @@ extension Coordination {
             places.insert(place)
             _ = candidates.remove(place)
         }
-        // A transaction then survives the loss of one lock, and every coordinator knows of it.
+        // A transaction then survives the loss of one lock, and every coordinator knows of it. And
+        // a replica that has refused a read may go on refusing until it is asked for its lock.
         let locksAll =
             request.kind == .begin || request.kind == .watch || request.operation.mayBeRedundant
             || levelSwitch != nil
+            || command.lock.wasRefused && request.readQuorum(beyondMajorityOf: replicas) != nil
         if locksAll {
             places = places.union(
                 candidates.intersection(context.routing.peers(in: replicas, asFitAs: .noSpace)))

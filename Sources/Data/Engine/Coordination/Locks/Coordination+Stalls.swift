@@ -84,9 +84,7 @@ extension Coordination {
     private static func needsStalledReplica(
         _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
     ) -> Bool {
-        let bounded = request.consistency.bounded(by: replicas.primaries)
-        let required = max(bounded.r, bounded.pr)
-        guard required > replicas.primaries / 2 + 1 else { return false }
+        guard let required = request.readQuorum(beyondMajorityOf: replicas) else { return false }
         let responsive = context.routing.peers(in: replicas, asFitAs: .noSpace).count(
             below: replicas.primaries)
         let reachable = context.routing.peers(in: replicas, asFitAs: .stalled).count(
