@@ -42,6 +42,8 @@ extension ClusterScenarios.DiskFullScenarios {
             disk = try SmallDisk(of: $0, mebibytes: Self.mebibytes)
         }
         #expect(try node.call("SET", "small", "1") == .ok)
+        var probes = (0..<20).map { "{first:1}\($0)" }
+        for probe in probes { #expect(try node.call("SET", probe, "1") == .ok) }
         try disk?.fill(mebibytes: 60)
         let keys = try write("first", to: node, limit: Self.mebibytes)
         #expect((10..<Self.mebibytes).contains(keys.count))
@@ -56,8 +58,10 @@ extension ClusterScenarios.DiskFullScenarios {
 
         // Somebody else takes the rest.
         try disk?.fill()
-        try wait(for: "the node to notice") {
-            try node.get("/metrics").body.contains("martlet_disk_state 2")
+        try waitUntilFull(node)
+        // A shard learns of it at its next tick or write. The probes are on that of `keys[1]`.
+        try wait(for: "the key's shard to notice") {
+            try node.call("DEL", probes.popLast() ?? "").isError("DISKFULL")
         }
         #expect(try node.call("SET", "other", "1").isError("DISKFULL"))
         #expect(try node.call("GET", "small") == .bulk("1"))

@@ -28,11 +28,11 @@ struct SmallDisk {
         "/proc/\(server.process?.pid ?? 0)/root\(server.dataDirectory)/ballast"
     }
 
-    /// Uses up so much of the space, or all that is left.
+    /// Uses up so much more of the space, or all that is left.
     func fill(mebibytes: Int = .max) throws {
-        guard FileManager.default.createFile(atPath: ballast, contents: nil),
-            let file = FileHandle(forWritingAtPath: ballast)
-        else { throw Failure("no ballast at \(ballast)") }
+        let descriptor = unsafe open(ballast, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw Failure("no ballast at \(ballast)") }
+        let file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
         var missing = mebibytes
         let block = Data(repeating: 1, count: 1 << 20)
         while missing > 0, (try? file.write(contentsOf: block)) != nil { missing -= 1 }
