@@ -166,6 +166,11 @@ import Testing
         #expect([checker.cases, scene.shares.excuses.total] == [3, 1])
     }
 
+    /// In this run `DECR` yields a number that was written to another key before a flush.
+    @Test func `a value is not taken for a flushed one of another key`() throws {
+        #expect(try SimulationResult(Plan(seed: 80_005_089, RunSpec())).findings == [])
+    }
+
     /// In this run a node that has yet to learn of a flush replaces a value written after it.
     @Test func `a write during a flush need not remove the value that it has seen`() throws {
         #expect(try SimulationResult(Plan(seed: 78_015_811, RunSpec())).findings == [])

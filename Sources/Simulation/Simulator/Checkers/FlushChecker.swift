@@ -104,7 +104,7 @@ final class FlushChecker: Checker {
         _ value: [UInt8], _ key: ObjectKey, beforeNs timeNs: UInt64, _ scene: Scene
     ) -> Bool {
         guard key.database == .zero, let writer = scene.history.writer(of: value),
-            writer.isAcknowledged
+            writer.key == key, writer.isAcknowledged
         else {
             return false
         }
