@@ -90,15 +90,17 @@ extension Electorate {
     /// Nil when there is nothing to do, or when the learners to promote are not ready.
     ///
     /// A voter goes before another comes where both would be more than `votersMax`; else the new
-    /// one comes first, so that as many failures as before are survived meanwhile.
+    /// one comes first, so that as many failures as before are survived meanwhile. Voters that
+    /// have not caught up go first, since the majority does not depend on them.
     ///
     /// - Parameter members: everybody who is to get the log.
-    /// - Parameter isReady: whether a learner has caught up.
+    /// - Parameter isReady: whether a node has caught up.
     public func step(
         towards wanted: [NodeNumber], members: [NodeNumber], isReady: (NodeNumber) -> Bool
     ) -> Electorate? {
         let coming = wanted.filter { !voters.contains($0) && learners.contains($0) && isReady($0) }
-        let going = voters.filter { !wanted.contains($0) }
+        let surplus = voters.filter { !wanted.contains($0) }
+        let going = surplus.filter { !isReady($0) } + surplus.filter(isReady)
         let gone = going.filter { !members.contains($0) }
         var next = voters
         if let first = coming.first, voters.count < Self.votersMax {

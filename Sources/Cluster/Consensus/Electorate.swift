@@ -31,7 +31,7 @@ public struct Electorate: Hashable, Sendable {
     public func isVoter(_ node: NodeNumber) -> Bool { voters.contains(node) }
 
     /// Whether `agreeing` are a majority of the voters; others among them do not count.
-    func isMajority(_ agreeing: [NodeNumber]) -> Bool {
+    public func isMajority(_ agreeing: [NodeNumber]) -> Bool {
         voters.count { agreeing.contains($0) } >= majority && !voters.isEmpty
     }
 

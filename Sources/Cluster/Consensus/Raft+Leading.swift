@@ -70,7 +70,8 @@ extension Raft {
         if injected(.changesVotersEarly) { return nil }
         let coming = next.voters.filter { !electorate.isVoter($0) }
         let now = Now(monotonicNs: nowNs, wallMs: 0)
-        return coming.allSatisfy { isCaughtUp($0, now: now) } ? nil : .learnerBehind
+        guard coming.allSatisfy({ isCaughtUp($0, now: now) }) else { return .learnerBehind }
+        return hasCaughtUpMajority(of: next, now: now) ? nil : .votersBehind
     }
 
     /// What this node would have to propose next so that `wanted` become the voters, and all other

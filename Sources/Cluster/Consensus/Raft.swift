@@ -62,6 +62,8 @@ public struct Raft: Sendable {
         case electorateTooFar
         /// The node that would become a voter lacks entries.
         case learnerBehind
+        /// The voters that would remain have no majority that could commit the change.
+        case votersBehind
     }
 
     public enum Role: Hashable, Sendable { case follower, preCandidate, candidate, leader }
@@ -176,11 +178,17 @@ public struct Raft: Sendable {
         }
     }
 
-    /// Whether a learner has everything that is committed, and is there.
-    public func isCaughtUp(_ learner: NodeNumber, now: Now) -> Bool {
-        guard let index = followerIndex(learner) else { return false }
+    /// Whether a node has everything that this leader has committed, and is responding.
+    public func isCaughtUp(_ other: NodeNumber, now: Now) -> Bool {
+        guard let index = followerIndex(other) else { return other == node }
         return followers[index].match >= commitIndex && followers[index].isSure
-            && isHeard(learner, within: timing.electionNsMax, now.monotonicNs)
+            && isHeard(other, within: timing.electionNsMax, now.monotonicNs)
+    }
+
+    /// A new electorate applies as soon as it is appended. One that cannot commit its own entry
+    /// can never be changed again.
+    public func hasCaughtUpMajority(of next: Electorate, now: Now) -> Bool {
+        next.isMajority(next.voters.filter { isCaughtUp($0, now: now) })
     }
 
     /// Whether this leader knows of entries that the node has: a voter's log is never empty.

@@ -156,41 +156,43 @@ extension ControlPlane {
     /// change of voters is not committed. So where several are to go the others stop voting before
     /// it, and it waits for its turn.
     mutating func append(_ topology: Topology, now: Now, into effects: inout [Effect]) {
-        let leaving = voters(leavingBy: topology)
-        guard leaving.isEmpty || leaving.count == 1 && raft.isSettled else {
-            pending = topology
-            return appendPending(now: now, into: &effects)
-        }
-        pending = nil
-        guard let agreed else { return }
-        var step: [UInt8] = []
-        TopologyStep(from: agreed, to: topology).encode(into: &step)
-        agree(
-            .proposed(step, leaving.isEmpty ? nil : electorate(without: leaving)), now: now,
-            into: &effects)
-    }
-
-    private func voters(leavingBy topology: Topology) -> [NodeNumber] {
-        raft.electorate.voters.filter { topology.standing(of: $0) != .member }
-    }
-
-    /// They go on learning until they have heard that they are gone.
-    private func electorate(without leaving: [NodeNumber]) -> Electorate {
-        let electorate = raft.electorate
-        return Electorate(
-            voters: electorate.voters.filter { !leaving.contains($0) },
-            learners: electorate.learners + leaving)
+        pending = topology
+        appendPending(now: now, into: &effects)
     }
 
     mutating func appendPending(now: Now, into effects: inout [Effect]) {
         guard let topology = pending else { return }
-        guard authority != nil else { return pending = nil }
-        // The change before it must be committed.
-        guard raft.isSettled else { return }
-        let leaving = voters(leavingBy: topology)
-        guard leaving.count > 1 else { return append(topology, now: now, into: &effects) }
-        agree(
-            .electorateProposed(electorate(without: [leaving[0]])), now: now, into: &effects)
+        guard authority != nil, let agreed else { return pending = nil }
+        let leaving = raft.electorate.voters.filter { topology.standing(of: $0) != .member }
+        let going = leaving.first { !raft.isCaughtUp($0, now: now) } ?? leaving.first
+        let next = going.map(electorate(without:))
+        if let next {
+            // The change before it must be committed.
+            guard raft.isSettled else { return }
+            let responding = next.voters.filter { raft.mayBeThere($0, now: now) && raft.counts($0) }
+            guard next.isMajority(responding) else {
+                // Waiting would also hold up the change that forgets the silent voters.
+                pending = nil
+                let reason = Raft.Decline.votersBehind.text
+                return decide(.declined(reason: reason), now: now, into: &effects)
+            }
+            guard raft.hasCaughtUpMajority(of: next, now: now) else { return }
+            guard leaving.count == 1 else {
+                return agree(.electorateProposed(next), now: now, into: &effects)
+            }
+        }
+        pending = nil
+        var step: [UInt8] = []
+        TopologyStep(from: agreed, to: topology).encode(into: &step)
+        agree(.proposed(step, next), now: now, into: &effects)
+    }
+
+    /// The voter goes on learning until it has heard that it is gone.
+    private func electorate(without voter: NodeNumber) -> Electorate {
+        let electorate = raft.electorate
+        return Electorate(
+            voters: electorate.voters.filter { $0 != voter },
+            learners: electorate.learners + [voter])
     }
 
     private mutating func noteAgreed(_ entry: RaftEntry, now: Now, into effects: inout [Effect]) {
@@ -435,6 +437,8 @@ extension Raft.Decline {
         case .tooLarge: "the topology would be too large"
         case .electorateChanging, .electorateTooFar, .learnerBehind:
             "the set of Raft voters is changing: try again"
+        case .votersBehind:
+            "the remaining Raft voters would have no majority: start or forget those that are down"
         }
     }
 }

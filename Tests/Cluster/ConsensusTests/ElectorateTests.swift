@@ -99,6 +99,13 @@ import Testing
         }
     }
 
+    @Test func `a voter that is behind gives up its seat first`() {
+        let members = nodes(1, 2, 3, 4, 5, 6, 7, 8, 9)
+        let next = Electorate(voters: Array(members.prefix(7)), learners: members)
+            .step(towards: Array(members.suffix(7)), members: members) { $0 != members[1] }
+        #expect(next?.voters == nodes(1, 3, 4, 5, 6, 7))
+    }
+
     @Test func `majorities of electorates that differ by one overlap`() {
         let three = Electorate(voters: nodes(1, 2, 3))
         #expect(three.overlaps(Electorate(voters: nodes(1, 2, 3, 4))))

@@ -192,6 +192,24 @@ import Testing
         #expect(cluster[1].isSettled)
     }
 
+    @Test func `a voter stays while the others have no majority without it`() {
+        var cluster = RaftCluster(voters: 3)
+        let leader = cluster.elect()
+        let others = cluster.indices.filter { $0 != leader }
+        let (down, up) = (others[0], others[1])
+        cluster.crash(down)
+        cluster.propose("a", at: leader)
+        cluster.wait(0.1)
+        let stuck = Electorate(voters: [number(leader), number(down)])
+        cluster.apply(.electorateProposed(stuck), at: leader)
+        #expect(cluster.declined.last?.1 == .votersBehind)
+        let able = Electorate(voters: [number(leader), number(up)])
+        cluster.apply(.electorateProposed(able), at: leader)
+        cluster.wait(5)
+        #expect(cluster[leader].electorate == able)
+        #expect(cluster[leader].isSettled)
+    }
+
     @Test func `a leader that was voted out leads until that is committed`() {
         var cluster = RaftCluster(voters: 3)
         let leader = cluster.elect()

@@ -42,6 +42,27 @@ import Testing
         #expect(cluster.governance.status(of: 2)?.voters == [cluster[2].number])
     }
 
+    /// A witness has no partitions to hand over, so nothing else waits for the node that is down.
+    @Test func `a leaving voter stays while the majority depends on it`() throws {
+        let test = try SessionCluster {
+            $0.regions = RegionLayout(sizes: [1, 1], hasWitness: true)
+            ($0.comparesTrees, $0.control.settleNs) = (true, 0)
+        }
+        let cluster = test.cluster
+        try test.ask("SET key value")
+        cluster.wait(ms: 5000)
+        cluster.crash(2, losesPower: false)
+        cluster.wait(ms: 5000)
+        cluster.governance.propose(.leave(cluster[3].description.id), at: 1)
+        cluster.wait(ms: 10_000)
+        #expect(cluster.governance.status(of: 1)?.leader != nil)
+        #expect(cluster[1].process?.control.topology?.member(cluster[3].number)?.isLeaving == true)
+        cluster.start(2)
+        cluster.wait(ms: 30_000)
+        #expect(cluster[1].process?.control.topology?.members.count == 2)
+        #expect(!cluster.isBroken)
+    }
+
     /// Found by the simulator: it had asked twice, and the second came when it had left again.
     @Test func `a late request to join does not let in again who has left`() throws {
         var options = Cluster.Options()

@@ -48,6 +48,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 62_013_085, RunSpec())).findings == [])
     }
 
+    /// In this run a zone change asks for another voter after three of seven are lost.
+    @Test func `a change of voters keeps the majority that a lost region has left`() throws {
+        #expect(try SimulationResult(Plan(seed: 81_013_402, RunSpec())).findings == [])
+    }
+
     /// In this run the removal is aborted while a write with `w=EACH` takes its locks.
     @Test func `a write need not wait for a region that was leaving when it began`() throws {
         #expect(try SimulationResult(Plan(seed: 76_008_265, RunSpec())).findings == [])
