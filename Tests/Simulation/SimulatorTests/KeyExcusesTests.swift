@@ -166,6 +166,11 @@ import Testing
         #expect([checker.cases, scene.shares.excuses.total] == [3, 1])
     }
 
+    /// In this run n is 1, and the backup is from before a hash was deleted and purged.
+    @Test func `a restore of the only replica may bring back purged elements`() throws {
+        #expect(try SimulationResult(Plan(seed: 81_014_309, RunSpec())).findings == [])
+    }
+
     /// In this run `DECR` yields a number that was written to another key before a flush.
     @Test func `a value is not taken for a flushed one of another key`() throws {
         #expect(try SimulationResult(Plan(seed: 80_005_089, RunSpec())).findings == [])

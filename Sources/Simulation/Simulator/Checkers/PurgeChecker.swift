@@ -51,6 +51,10 @@ final class PurgeChecker: Checker {
         {
             return scene.excuse(self, .nearDeadline)
         }
+        report(entry.dot, of: key, at: node, scene)
+    }
+
+    private func report(_ dot: Dot, of key: ObjectKey, at node: Int, _ scene: Scene) {
         // A node that is receiving the partition gets whatever that replica has.
         if case let replicas = scene.replicas(of: key), replicas.count == 1,
             scene.damage.wasPutBack(key, on: replicas[0])
@@ -58,7 +62,7 @@ final class PurgeChecker: Checker {
             return scene.excuse(self, .onlyReplicaRestored)
         }
         let name = scene.cluster[node].name
-        scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(entry.dot), which was purged")
+        scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(dot), which was purged")
     }
 
     private func checkElements(
@@ -68,9 +72,7 @@ final class PurgeChecker: Checker {
         let returned = object.events.dropFirst(object.entries.count).first {
             grave.context.contains($0.dot) && residues[key]?.contains($0.dot) != true
         }
-        guard let returned else { return }
-        let name = scene.cluster[node].name
-        scene.fail(self, "\(Text.show(key.bytes)): \(name) has \(returned.dot), which was purged")
+        if let returned { report(returned.dot, of: key, at: node, scene) }
     }
 }
 
