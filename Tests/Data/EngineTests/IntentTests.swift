@@ -60,6 +60,18 @@ import Testing
         }
     }
 
+    /// Crashes the node once it has acknowledged the intents of node 1's transaction.
+    private func crashWithIntents(_ node: Int, in test: SessionCluster) throws {
+        for _ in 0..<1000
+        where try test.cluster[node].disk.intents.isEmpty
+            || test.plane(1).coordination.participant.intentRounds.count > 0
+        {
+            test.cluster.wait(ms: 1)
+        }
+        test.cluster.crash(node, losesPower: false)
+        try #require(!test.cluster[node].disk.intents.isEmpty)
+    }
+
     @Test(arguments: [Int64(0), 70_000])
     func `a replica that returns after the decision is gone gets the write by repair`(skewMs: Int64)
         throws
@@ -68,14 +80,7 @@ import Testing
         try test.ask("MSET a 10 b 10")
         test.cluster.wait(ms: 100)
         let call = try test.send("MULTI; DECRBY a 3; INCRBY b 3; EXEC")
-        for _ in 0..<1000
-        where try test.cluster[3].disk.intents.isEmpty
-            || test.plane(1).coordination.participant.intentRounds.count > 0
-        {
-            test.cluster.wait(ms: 1)
-        }
-        test.cluster.crash(3, losesPower: false)
-        try #require(!test.cluster[3].disk.intents.isEmpty)
+        try crashWithIntents(3, in: test)
         #expect(try test.replies(call).last == .array([.integer(7), .integer(13)]))
         test.cluster.wait(ms: 3000)
         test.cluster[3].skewMs = skewMs
@@ -93,13 +98,7 @@ import Testing
         let test = try SessionCluster()
         test.setKeyspace("k", mode: mode)
         let call = try test.send("[RPUSH k1 a, RPUSH k2 b]")
-        for _ in 0..<1000
-        where try test.cluster[3].disk.intents.isEmpty
-            || test.plane(1).coordination.participant.intentRounds.count > 0
-        {
-            test.cluster.wait(ms: 1)
-        }
-        test.cluster.crash(3, losesPower: false)
+        try crashWithIntents(3, in: test)
         #expect(try test.replies(call) == [.array([.integer(1), .integer(1)])])
         test.cluster.wait(ms: 3000)
         test.cluster.start(3)
