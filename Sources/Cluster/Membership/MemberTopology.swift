@@ -38,6 +38,7 @@ public struct MemberTopology: Sendable {
         case resumeWrites
         /// See whether this node stores anything later than the flush stamp, and apply `inspected`.
         /// That it stores nothing holds only once no client's write is under way: wait for that.
+        /// A transaction's locks count as data.
         case inspect(Preparation)
         /// Store durably, before the effects that follow, that this node holds writes until it
         /// knows what has come of the attempt; nil: that it does so no more.

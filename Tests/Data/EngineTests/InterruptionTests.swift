@@ -108,7 +108,7 @@ import Testing
         replica.request("k", client: 2, timeoutMs: 1000)
         #expect(replica.repliesByClient[2] == [.bulk(Array(1...9))])
         #expect(
-            replica.plane.writesInFlightCount
+            replica.plane.coordination.writesCount
                 - replica.plane.coordination.writes.lingeringCount == 0
         )
     }

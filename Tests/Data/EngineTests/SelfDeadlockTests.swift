@@ -76,6 +76,20 @@ import Testing
         #expect(try promptReplies(test, test.send("INCR k", at: replicas[0])) == [.integer(1)])
     }
 
+    @Test(arguments: [ConsistencyMode.ordered, .linearizable])
+    func `a transaction's locks count as data when a node is asked whether it is empty`(
+        mode: ConsistencyMode
+    ) throws {
+        let test = try SessionCluster()
+        test.setKeyspace("k", mode: mode)
+        let script = try test.send("[GET k1, GET k2, SLEEP 300, GET k1]")
+        test.cluster.wait(ms: 150)
+        #expect(try (1...3).map { try test.plane($0).occupancy }.max() == .locked)
+        _ = try test.replies(script)
+        test.cluster.wait(ms: 1000)
+        #expect(try (1...3).map { try test.plane($0).occupancy }.max() == .idle)
+    }
+
     // MARK: Blocks on available keys
 
     private func availableCluster(nodes: Int) throws -> SessionCluster {

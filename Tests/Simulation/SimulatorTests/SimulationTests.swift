@@ -52,6 +52,12 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 77_011_515, RunSpec())).findings == [])
     }
 
+    /// In these runs an empty cluster changes members while linearizable keys are locked.
+    @Test(arguments: [81_013_843, 81_013_955] as [UInt64])
+    func `transactions and held writes do not wait for each other`(seed: UInt64) throws {
+        #expect(try SimulationResult(Plan(seed: seed, RunSpec())).findings == [])
+    }
+
     /// From the last seed on, to meet the runs of the other test in the middle.
     @Test func `every checker sees its case, and every kind of fault is made`() throws {
         var exercise = Exercise()

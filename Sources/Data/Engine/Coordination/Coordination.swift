@@ -364,8 +364,10 @@ extension Coordination {
     @inline(__always) var isTransactionDue: Bool { replies.transactions.isDue }
     @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
     @inline(__always) var isBusy: Bool {
-        commandCount > 0 || !replies.transactions.isEmpty || !participant.branches.isEmpty
-            || logs.lockCount > 0 || !remoteWrites.isEmpty
+        commandCount > 0 || !replies.transactions.isEmpty || hasLockedKeys || !remoteWrites.isEmpty
+    }
+    @inline(__always) var hasLockedKeys: Bool {
+        !participant.branches.isEmpty || logs.lockCount > 0
     }
     @inline(__always) var writesCount: Int {
         writes.rounds.count + batchRounds.commitCount + queues.clearedWritesCount

@@ -61,8 +61,10 @@ extension DataPlane {
     /// Whether any command or transaction is being coordinated, forwarded or streamed here.
     public var isCoordinating: Bool { coordination.isBusy || !context.replySources.isEmpty }
 
-    /// Requests in flight that may write. Takes linear time.
-    public var writesInFlightCount: Int { coordination.writesCount }
+    /// Takes linear time.
+    public var occupancy: Occupancy {
+        coordination.hasLockedKeys ? .locked : coordination.writesCount > 0 ? .writing : .idle
+    }
 
     public var admission: Admission {
         get { coordination.admission }

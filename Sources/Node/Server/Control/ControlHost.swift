@@ -72,8 +72,8 @@ protocol ControlServices: AnyObject, Sendable {
     /// Has all shards serve by the topology; each calls `done`, on its loop, when it does and all
     /// that the change drops is gone from the disk.
     func adopt(_ topology: Topology, done: @escaping @Sendable () -> Void)
-    /// Writes that clients have begun and that are not stored yet, on all loops.
-    func countUnstoredWrites(origin: Int, done: @escaping @Sendable (Int) -> Void)
+    /// Calls `done` on the loop `origin` with the greatest occupancy of all shards.
+    func gatherOccupancy(origin: Int, done: @escaping @Sendable (Occupancy) -> Void)
     /// Calls `done` on the loop `origin` with this node's statistics as JSON text; not at all if
     /// the node is too busy to make them.
     func readStatistics(

@@ -511,12 +511,12 @@ final class ControlShell {
     /// Looks for a record. Where there is none, it looks again until no write was under way before.
     private func inspect(_ preparation: Preparation) {
         let confined = Confined(self, to: host.loop)
-        services.countUnstoredWrites(origin: host.index) {
-            confined.value.look(preparation, underWay: $0)
+        services.gatherOccupancy(origin: host.index) {
+            confined.value.look(preparation, after: $0)
         }
     }
 
-    private func look(_ preparation: Preparation, underWay: Int) {
+    private func look(_ preparation: Preparation, after occupancy: Occupancy) {
         guard !isStopped else { return }
         let services = services
         let facts = facts
@@ -526,19 +526,19 @@ final class ControlShell {
         _ = services.workers.submit {
             let isEmpty: Bool
             do throws(StorageError) {
-                isEmpty = try !facts.holdsData()
+                isEmpty = try !facts.holdsData() && occupancy != .locked
             } catch {
                 services.log.error("the data cannot be read", ["reason": .describing(error)])
                 isEmpty = false
             }
             services.run(on: loop) {
-                confined.value.noteLook(preparation, isEmpty: isEmpty, underWay: underWay)
+                confined.value.noteLook(preparation, isEmpty: isEmpty, after: occupancy)
             }
         }
     }
 
-    private func noteLook(_ preparation: Preparation, isEmpty: Bool, underWay: Int) {
-        guard isEmpty, underWay > 0 else {
+    private func noteLook(_ preparation: Preparation, isEmpty: Bool, after occupancy: Occupancy) {
+        guard isEmpty, occupancy == .writing else {
             return apply(.inspected(preparation, isEmpty: isEmpty))
         }
         guard !isStopped else { return }

@@ -272,10 +272,7 @@ final class Shard {
 
     var moveProgress: MoveProgress { clients.holdingBack(dataPlane.maintenanceStatus.moveProgress) }
 
-    /// Writes that clients have begun here and that are not stored yet.
-    var unstoredWrites: Int {
-        return dataPlane.writesInFlightCount + (isStoring ? 1 : 0)
-    }
+    var occupancy: Occupancy { max(dataPlane.occupancy, isStoring ? .writing : .idle) }
 
     func noteForeground(ns: UInt64) { dataPlane.pacer.noteForeground(serviceNs: ns) }
 

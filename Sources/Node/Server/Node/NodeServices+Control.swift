@@ -25,9 +25,9 @@ extension NodeServices: ControlServices {
         for mailbox in mailboxes { mailbox.send(.call { $0.shard?.adopt(topology, done: done) }) }
     }
 
-    func countUnstoredWrites(origin: Int, done: @escaping @Sendable (Int) -> Void) {
-        gather(origin: origin, { (shard: Shard) in shard.unstoredWrites }) { _, counts in
-            done(counts.reduce(0, +))
+    func gatherOccupancy(origin: Int, done: @escaping @Sendable (Occupancy) -> Void) {
+        gather(origin: origin, { (shard: Shard) in shard.occupancy }) { _, occupancies in
+            done(occupancies.max() ?? .idle)
         }
     }
 

@@ -181,11 +181,12 @@ struct Governance {
     /// Answers the authority once no client's write is under way. Held commands do not count.
     func checkInspections(_ index: Int) {
         guard let process = cluster[index].process, !process.inspections.isEmpty else { return }
-        let isEmpty = cluster[index].disk.records.isEmpty
+        let occupancy = process.shards.map(\.plane.occupancy).max()
+        let isEmpty = occupancy != .locked && cluster[index].disk.records.isEmpty
         guard
             !isEmpty
-                || process.unwritten.isEmpty
-                    && process.shards.allSatisfy({ $0.plane.writesInFlightCount == 0 && $0.isIdle })
+                || occupancy != .writing && process.unwritten.isEmpty
+                    && process.shards.allSatisfy(\.isIdle)
         else { return }
         let inspections = process.inspections
         process.inspections = []
