@@ -58,6 +58,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: seed, RunSpec())).findings == [])
     }
 
+    /// In this run a replica misses the release of a transaction that then runs key by key.
+    @Test func `a transaction that has fallen back does not renew its leftover locks`() throws {
+        #expect(try SimulationResult(Plan(seed: 82_003_773, RunSpec())).findings == [])
+    }
+
     /// From the last seed on, to meet the runs of the other test in the middle.
     @Test func `every checker sees its case, and every kind of fault is made`() throws {
         var exercise = Exercise()

@@ -25,6 +25,7 @@ final class Driver {
     var index = 0
     /// Of this attempt.
     var id: TransactionID
+    /// Whether this attempt has asked for a lock, and has not fallen back to running without.
     var hasBegun = false
     /// Whether it may have stored some of its writes.
     var isCommitting = false
@@ -119,9 +120,9 @@ final class Driver {
         for member in group.members {
             member.transaction.script?.checkLimits(nowNs: desk.loop.now.monotonicNs)
         }
-        guard id.usesIntents, desk.loop.now.monotonicNs >= startedNs + LeaseRenewal.ageNsMin else {
-            return
-        }
+        guard hasBegun, id.usesIntents,
+            desk.loop.now.monotonicNs >= startedNs + LeaseRenewal.ageNsMin
+        else { return }
         // After a lost message it may be waiting, through others, for a leftover lock of its own.
         let waitedMs = waitingSinceNs.map { (desk.loop.now.monotonicNs - $0) / 1_000_000 } ?? 0
         guard waitedMs < desk.configuration.scriptTimeLimitMs else { return }
@@ -249,6 +250,8 @@ final class Driver {
         }
         group.first.session.noteNotAtomic(fallback)
         group.restart()
+        // A lock whose release is lost must expire, since the commands would wait for it.
+        hasBegun = false
         releaseAll { self.runUnprotected([]) }
     }
 
