@@ -171,6 +171,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 81_014_309, RunSpec())).findings == [])
     }
 
+    /// In this run a scrub finds a lost page a millisecond before the final read of all replicas.
+    @Test func `a final read is repeated while a lost page is being repaired`() throws {
+        #expect(try SimulationResult(Plan(seed: 83_005_015, RunSpec())).findings == [])
+    }
+
     /// In this run `DECR` yields a number that was written to another key before a flush.
     @Test func `a value is not taken for a flushed one of another key`() throws {
         #expect(try SimulationResult(Plan(seed: 80_005_089, RunSpec())).findings == [])

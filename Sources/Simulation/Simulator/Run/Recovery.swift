@@ -223,14 +223,15 @@ struct Recovery {
 
     /// - Parameter command: for a string.
     private static func read(_ key: ObjectKey, by command: String) -> [[UInt8]] {
-        [
-            Array((CollectionKey(key) == nil && RegionKey(key) == nil ? command : "DUMP").utf8),
-            key.bytes,
-        ]
+        [Array((mayHavePages(key) ? "DUMP" : command).utf8), key.bytes]
     }
 
-    /// With nothing wrong any more, everything must succeed. Only the command that discovers a lost
-    /// page fails, and starts the repair.
+    private static func mayHavePages(_ key: ObjectKey) -> Bool {
+        CollectionKey(key) != nil || RegionKey(key) != nil
+    }
+
+    /// With nothing wrong any more, everything must succeed. But a lost page may be discovered only
+    /// now, by the command or by a scrub, and its replica refuses reads until it is repaired.
     private func check(_ numbers: [UInt64], mayDiscoverLoss: Bool = true) {
         cluster.wait(ms: 20)
         guard comesToRest() else { return }
@@ -238,8 +239,8 @@ struct Recovery {
             let request = cluster.clients[number]
             guard case .error(let text) = request.reply else { continue }
             if mayDiscoverLoss, case let key = ObjectKey(request.words[1]),
-                CollectionKey(key) != nil, scene.damage.isCorrupted(key, on: request.node),
-                text.hasPrefix("NOQUORUM this replica's copy cannot be read")
+                Self.mayHavePages(key), text.hasPrefix("NOQUORUM"),
+                scene.replicas(of: key).contains(where: { scene.damage.isCorrupted(key, on: $0) })
             {
                 cluster.wait(ms: 200)
                 let retry = cluster.submit(request.words, at: request.node, allReplicas)
