@@ -166,9 +166,10 @@ import Testing
         #expect([checker.cases, scene.shares.excuses.total] == [3, 1])
     }
 
-    /// In this run n is 1, and the backup is from before a hash was deleted and purged.
-    @Test func `a restore of the only replica may bring back purged elements`() throws {
-        #expect(try SimulationResult(Plan(seed: 81_014_309, RunSpec())).findings == [])
+    /// In the first run the key is a hash. In the second, n grows to 2 after the restore.
+    @Test(arguments: [81_014_309, 84_005_441] as [UInt64])
+    func `a restore of the only replica may bring back purged data`(seed: UInt64) throws {
+        #expect(try SimulationResult(Plan(seed: seed, RunSpec())).findings == [])
     }
 
     /// In this run a scrub finds a lost page a millisecond before the final read of all replicas.

@@ -12,6 +12,8 @@ final class PurgeChecker: Checker {
     private(set) var cases = 0
     /// The element writes that purged tombstones still held. Looked up and never iterated.
     private var residues: [ObjectKey: Set<Dot>] = [:]
+    /// Keys whose only replica was restored. Later replicas get what that has. Never iterated.
+    private var restoredAlone: Set<ObjectKey> = []
 
     func observe(_ observation: Observation, in scene: Scene) {
         switch observation {
@@ -19,6 +21,8 @@ final class PurgeChecker: Checker {
             cases += 1
             guard tombstone.needsCollections else { break }
             residues[key, default: []].formUnion(tombstone.events.map(\.dot))
+        case .damaged(let node, let key, .putBack) where scene.replicas(of: key) == [node]:
+            restoredAlone.insert(key)
         case .stored(let node, let key, let object), .hinted(let node, let key, let object):
             check(node, key, object, scene)
         default: break
@@ -56,8 +60,9 @@ final class PurgeChecker: Checker {
 
     private func report(_ dot: Dot, of key: ObjectKey, at node: Int, _ scene: Scene) {
         // A node that is receiving the partition gets whatever that replica has.
-        if case let replicas = scene.replicas(of: key), replicas.count == 1,
-            scene.damage.wasPutBack(key, on: replicas[0])
+        let replicas = scene.replicas(of: key)
+        if restoredAlone.contains(key)
+            || replicas.count == 1 && scene.damage.wasPutBack(key, on: replicas[0])
         {
             return scene.excuse(self, .onlyReplicaRestored)
         }
