@@ -53,6 +53,8 @@ class Node(Server):
         # Environment variables: for every program that connects to it, and for its own processes.
         self.credentials = {"MARTLET_PASSWORD": password} if password else {}
         self.variables: dict[str, str] = {}
+        # A command that executes the program in its own place, such as setpriv.
+        self.launcher: list[object] = []
         self._process: Process | None = None
 
     @property
@@ -73,7 +75,7 @@ class Node(Server):
         variables = self.credentials | self.variables
         if preload := os.environ.get("SERVER_PRELOAD"):
             variables["LD_PRELOAD"] = f"{preload} {variables.get('LD_PRELOAD', '')}".strip()
-        self._process = Process(line, self.data.with_name("log"), variables)
+        self._process = Process([*self.launcher, *line], self.data.with_name("log"), variables)
         return self._process
 
     def start(self, **overrides: object) -> None:

@@ -1,5 +1,6 @@
 """Real Redis servers on loopback."""
 
+from collections.abc import Mapping
 from pathlib import Path
 from typing import Self
 
@@ -12,8 +13,9 @@ class Redis(Server):
     """Runs until its `with` block ends. It saves nothing, and starts a replica's sync at once."""
 
     def __init__(
-        self, folder: Path, *options: object, program: str = "redis-server", port: int | None = None
-    ) -> None:
+        self, folder: Path, *options: object, program: str = "redis-server",
+        port: int | None = None, variables: Mapping[str, str] | None = None,
+    ) -> None:  # fmt: skip
         super().__init__(port or reserve_port())
         self.url = f"redis://{self.address}"
         folder /= f"redis-{self.port}"
@@ -22,7 +24,7 @@ class Redis(Server):
             program, "--bind", HOST, "--port", self.port, "--save", "", "--repl-backlog-size",
             "64mb", "--repl-diskless-sync-delay", 0, *options,
         ]  # fmt: skip
-        self.process = Process(line, folder / "log")
+        self.process = Process(line, folder / "log", variables)
         try:
             self.process.expect_output("Ready to accept")
         except BaseException:

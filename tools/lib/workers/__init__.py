@@ -1,0 +1,1 @@
+"""The soak of job queue workers: `tools/soak workers`."""
