@@ -57,5 +57,5 @@ public enum InjectedBug: CaseIterable, Sendable {
     case bypassesSlowDecisions, locksDifferingCopy, acknowledgesMissingIntent
     case indexesMissMerges, indexesOutliveStreams, backfillsOverStores, queriesOneReplica
     case comparesOnlyMatches, keepsBestBeforeChecking, indexesIncrementsByValue, indexesLate
-    case replacesDocuments
+    case replacesDocuments, buriesByRumour
 }

@@ -339,12 +339,22 @@ import Testing
         #expect(watch.liveness(8) == .alive)
     }
 
-    @Test func `nobody in good standing is dead by hearsay`() {
-        var watch = Watch(members: 8)
-        watch.hear(Rumour(node(8), .dead, incarnation: 1))
+    @Test func `rumours of a death only start the shortest suspicion`() {
+        var watch = Watch(members: 8, answering: [2, 3, 4, 5, 6, 7])
+        for _ in 0..<3 { watch.hear(Rumour(node(8), .dead, incarnation: 1)) }
         #expect(watch.liveness(8) == .suspect)
-        watch.hear(Rumour(node(8), .dead, incarnation: 1))
-        #expect(watch.liveness(8) == .dead)
+        #expect(watch.wait(msMax: 10_000) { $0.liveness(8) == .dead } == 2000)
+    }
+
+    @Test func `a burst of stale rumours kills no member that responds`() {
+        var watch = Watch(members: 3, answering: [2, 3])
+        watch.wait(ms: 2000)
+        // The response to the accusation that the ping carries.
+        watch.incarnations[node(3)] = 2
+        watch.hear(
+            Rumour(node(3), .suspect, incarnation: 1), Rumour(node(3), .dead, incarnation: 1))
+        #expect(watch.liveness(3) == .alive)
+        #expect(!watch.effects.contains(.judge(node(3), .dead)))
     }
 
     @Test func `news order is a total order of incarnation and liveness`() {

@@ -31,12 +31,14 @@ import Testing
         return text.hasPrefix(code)
     }
 
-    @Test func `a paused node does not show for longer than a detection period`() throws {
+    @Test func `a paused node does not show for longer than its detection and the stall wait`()
+        throws
+    {
         let cluster = try cluster()
         #expect(cluster.ask("SET k v", at: 1, Self.everyone) == .ok)
         cluster.pause(3)
         let waiting = cluster.submit("SET k w", at: 1, Self.everyone)
-        cluster.wait(ms: Self.judgedMs)
+        cluster.wait(ms: Self.judgedMs + UInt64(Consistency.usualStallMs))
         // Not after the time-out of a minute: the write had waited for the paused node.
         #expect(isError(cluster.clients[waiting].reply, "NOQUORUM"))
         // Now the others know, and say so at once.

@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletInjection
 
 /// What is said of members: news, suspicions, and this node's objections.
 extension FailureDetector {
@@ -47,13 +48,16 @@ extension FailureDetector {
     }
 
     /// What is said in each period, however slow this node's own probes have become: news of
-    /// others, and to members whom this node accuses what they are accused of.
+    /// others, and to suspected members what they are accused of.
     mutating func tellNews(nowNs: UInt64, into effects: inout [Effect]) {
         nextNewsNs = nowNs + timing.periodNs
         spreadNews(into: &effects)
-        let accused = suspicions.filter { $0.accusers.contains(node) }.map(\.subject)
-        for subject in accused.shuffled(using: &random).prefix(DetectorTiming.remindersMax) {
-            send(.ping(drawNumber()), to: subject, into: &effects)
+        // However many there are, each gets a last chance.
+        for (index, suspicion) in suspicions.shuffled(using: &random).enumerated()
+        where index < DetectorTiming.remindersMax
+            || deadlineNs(of: suspicion) <= nowNs + 2 * timing.periodNs
+        {
+            send(.ping(drawNumber()), to: suspicion.subject, into: &effects)
         }
     }
 
@@ -90,11 +94,12 @@ extension FailureDetector {
             hearSuspicion(index, rumour, by: rumour.accuser, nowNs: nowNs, into: &effects)
         case .dead:
             guard rumour.isNewer(than: known) else { return }
-            if known.liveness == .alive {
-                return hearSuspicion(index, rumour, by: teller, nowNs: nowNs, into: &effects)
+            let isDoubted = known.liveness == .suspect
+            if injected(.buriesByRumour), isDoubted { return bury(index, into: &effects) }
+            guard known.liveness != .dead else {
+                return peers[index].incarnation = rumour.incarnation
             }
-            peers[index].incarnation = rumour.incarnation
-            bury(index, into: &effects)
+            hearSuspicion(index, rumour, by: teller, nowNs: nowNs, into: &effects)
         }
     }
 
@@ -114,7 +119,15 @@ extension FailureDetector {
             suspicions.removeAll { $0.subject == rumour.subject }
             peers[index].incarnation = rumour.incarnation
         }
+        let isNew = !suspicions.contains { $0.subject == rumour.subject }
         suspect(index, by: accuser, nowNs: nowNs, into: &effects)
+        // The ping carries the accusation, and the response of a live member refutes it.
+        if isNew { send(.ping(drawNumber()), to: rumour.subject, into: &effects) }
+        if rumour.liveness == .dead,
+            let known = suspicions.firstIndex(where: { $0.subject == rumour.subject })
+        {
+            suspicions[known].isConfirmed = true
+        }
     }
 
     /// Somebody is wrong about this node, or knows it from an earlier life: it moves on to an
@@ -187,10 +200,11 @@ extension FailureDetector {
     }
 
     func deadlineNs(of suspicion: Suspicion) -> UInt64 {
-        suspicion.startedNs
+        let wanted = confirmationsWanted(of: suspicion.subject)
+        return suspicion.startedNs
             + timing.suspicionNs(
-                confirmations: suspicion.accusers.count - 1,
-                of: confirmationsWanted(of: suspicion.subject),
+                confirmations: suspicion.isConfirmed ? wanted : suspicion.accusers.count - 1,
+                of: wanted,
                 members: judgeCount(of: suspicion.subject) + 1)
     }
 

@@ -11,15 +11,15 @@ public import MartletEssentials
 /// Deviations from the papers (numbered as in `DetectorTiming`):
 /// - Members come from the topology alone. Rumours about others are ignored, and the dead stay
 ///   members: they are probed on, at a quarter of the rate.
-/// - Nobody is dead by hearsay: of a member in good standing, a rumour of its death is a suspicion,
-///   against which it may object here, too. So the two sides of a healed cut do not bury each
-///   other's members anew.
+/// - A rumour never outweighs direct contact. It only starts or confirms a suspicion, the suspect
+///   is pinged at once, and it is dead only when this node's own timer ends without a refutation.
+///   So the stale rumours that a healed cut delivers kill no member.
 /// - A member that is reached only through others three times in a row is suspect for this node
 ///   alone, since requests take the direct way.
 /// - Time during which this node stood still counts for nobody: all deadlines move by it.
 /// - While there is news, it is also told to three members a period (memberlist's gossip), and two
 ///   members compare all they know every 20 periods (its push/pull).
-/// - Whoever suspects a member by its own probe tells it so at once and in every period, and who
+/// - Whoever suspects a member tells it so at once and in every period, and who
 ///   objects tells others at once. Whatever the health of the two, an error of theirs is cleared up
 ///   within a period in which they reach each other.
 /// - Members of other regions are probed in a round of their own, with timeouts that follow their
@@ -118,6 +118,8 @@ public struct FailureDetector: Sendable {
         let subject: NodeNumber
         var startedNs: UInt64
         var accusers: [NodeNumber]
+        /// Another member has declared it dead, which counts as every confirmation.
+        var isConfirmed = false
     }
 
     /// Probes at once in each `ProbeRound`: one a period, and those out of turn.

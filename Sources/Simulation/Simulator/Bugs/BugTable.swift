@@ -873,6 +873,10 @@ extension InjectedBug {
             Row(
                 "responses from a departed member are answered, endlessly", [.wellFormedProtocol],
                 seeds: 5000, in: [.agreement, .restores])
+        case .buriesByRumour:
+            Row(
+                "a rumour of a suspected member's death is believed", [.contactOutweighsRumours],
+                seeds: 200, needs: [.focus, .longRun], faults: [.burstAfterCut])
         case .staleLeaderCommits:
             Row(
                 "a stale leader counts a response with a later term as an acknowledgement",

@@ -23,6 +23,7 @@ enum Rule: String, CaseIterable, Sendable {
     case uniqueDots = "unique dots"
     case stampsGrow = "monotonic timestamps"
     case clocksAgree = "clocks agree"
+    case contactOutweighsRumours = "contact outweighs rumours"
     case expiredStaysGone = "expired stays gone"
     case forwardedOnce = "forwarded at most once"
     case contextsBounded = "contexts bounded"
