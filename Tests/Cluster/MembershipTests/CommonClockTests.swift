@@ -276,15 +276,50 @@ private struct ClockWorld {
     }
 
     @Test func `it follows clocks that most members set, slowly where it is near`() {
-        var world = ClockWorld([5000, 5000, 5000])
+        var world = ClockWorld([900, 900, 900])
         world.wait(ms: 1000)
         for index in 0..<3 { world.machines[index].skewMs = 0 }
         world.wait(ms: 100_000)
-        #expect(world.isAll(near: 4950, within: 5))
+        #expect(world.isAll(near: 850, within: 5))
         for index in 0..<3 { world.machines[index].skewMs = 3_600_000 }
         world.wait(ms: 10_000)
         #expect(world.isAll(near: 3_600_000))
         #expect(world.judgement(0) == .sound)
+    }
+
+    @Test(arguments: [[0, 0], [0, 0, 0], [-1500, 0, 2000, 30, 0]], [-20_000, -5000, 45_000])
+    func `it follows a step of all clocks`(skews: [Int64], step: Int64) {
+        var world = ClockWorld(skews)
+        world.wait(ms: 8000)
+        for index in skews.indices {
+            #expect(world.moves.isEmpty)
+            world.machines[index].skewMs += step
+            world.wait(ms: 4000)
+        }
+        #expect(world.isAll(near: step, within: 50))
+        #expect(world.moves.count == skews.count)
+    }
+
+    @Test func `it follows a step while a member is down, and that member takes it over`() {
+        var world = ClockWorld([0, 0, 0])
+        world.wait(ms: 3000)
+        let remembered = world.stop(2)
+        for index in 0..<3 { world.machines[index].skewMs = -20_000 }
+        world.wait(ms: 13_000)
+        #expect(world.isAll(near: -20_000))
+        world.start(2, rememberedNs: remembered)
+        world.wait(ms: 100)
+        #expect(world.isAll(near: -20_000))
+    }
+
+    @Test func `it follows a step that was made while all members were down`() {
+        var world = ClockWorld([0, 0, 0])
+        world.wait(ms: 3000)
+        let remembered = world.machines.indices.map { world.stop($0) }
+        for index in 0..<3 { world.machines[index].skewMs = -20_000 }
+        for index in 0..<3 { world.start(index, rememberedNs: remembered[index]) }
+        world.wait(ms: 5000)
+        #expect(world.isAll(near: -20_000))
     }
 
     @Test(arguments: [1, 20, 200, 400] as [Int64])

@@ -4,7 +4,7 @@
 /// move. But a machine that has lost the time is not to be trusted with clients' commands.
 public enum ClockJudgement: Sendable, Equatable {
     case sound
-    /// The node has just started and has not heard yet what time the members have.
+    /// The node has not heard yet what time the members have, or that time is about to jump.
     case unknown
     /// So many ms ahead.
     case ahead(UInt64)

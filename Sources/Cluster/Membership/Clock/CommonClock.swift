@@ -11,8 +11,8 @@ public import MartletEssentials
 ///   notices, so that the cluster follows whoever sets its clocks (NTP).
 /// - A node whose common clock differs from what most others have, be it that its machine was
 ///   suspended, goes over to theirs.
-/// - It jumps to the wall clocks where most members' agree with each other, and it is further from
-///   them than the bound; and while members join, before there are data.
+/// - It jumps to the wall clocks when all have been stepped and a majority agrees, or a majority
+///   agrees beyond the bound; and while members join, before there are data.
 ///
 /// Where all members have ended, none knows it any more, and some wall clocks may be wrong. So
 /// each keeps on its disk where the common clock stood beside its machine's, and goes by that, and
@@ -70,8 +70,8 @@ public struct CommonClock: Sendable {
     static let alonePersistNs: UInt64 = 10_000_000_000
     /// Differences that nobody notices.
     static let toleranceNs: Int64 = 250_000_000
-    /// An only member's clock is right to this without being followed.
-    static let aloneToleranceNs: Int64 = 1_000_000_000
+    /// A smaller step of the wall clocks is only slewed.
+    static let stepNsMin: Int64 = 1_000_000_000
     /// 500 ppm, as NTP slews.
     static let slewNsPerMs: Int64 = 500
 
@@ -97,6 +97,8 @@ public struct CommonClock: Sendable {
     private var disagreesSinceNs: UInt64?
     private var nextAskNs: UInt64 = 0
     private var lastTickNs: UInt64
+    /// The wall clock's distance from the monotonic one at the last tick.
+    private var lastWallNs: Int64
 
     /// - Parameter now: with the wall clock of this machine.
     /// - Parameter rememberedNs: `offsetNs` of an earlier process that went by the same monotonic
@@ -112,7 +114,7 @@ public struct CommonClock: Sendable {
         self.rememberedNs = isNear == true ? rememberedNs : nil
         self.boundMs = boundMs
         startedNs = now.monotonicNs
-        lastTickNs = now.monotonicNs
+        (lastTickNs, lastWallNs) = (now.monotonicNs, Self.offset(now))
         offsetNs = members.count > 1 ? self.rememberedNs ?? Self.offset(now) : Self.offset(now)
         setMembers(members)
         isShared = isAlone
@@ -187,7 +189,9 @@ public struct CommonClock: Sendable {
     }
 
     private mutating func tick(now: Now, into effects: inout [Effect]) {
-        if now.monotonicNs >= nextAskNs {
+        let own = Self.offset(now)
+        let isStepped = abs(own - exchange(&lastWallNs, with: own)) > Self.stepNsMin
+        if now.monotonicNs >= nextAskNs || isStepped {
             nextAskNs = now.monotonicNs + Self.askNs
             for peer in peers { effects.append(.send(peer.node, message(now: now))) }
         }
@@ -259,25 +263,38 @@ public struct CommonClock: Sendable {
         let walls = walls(now)
         if isAlone {
             let offset = Self.offset(now)
-            let isOff = abs(offset - offsetNs) > Self.aloneToleranceNs
+            let isOff = abs(offset - offsetNs) > Self.stepNsMin
             if persists(isOff, for: Self.alonePersistNs, now) { offsetNs = offset }
             return
         }
         if now.monotonicNs < formingUntilNs {
+            disagreesSinceNs = nil
             guard isMost(walls.count) else { return }
             let wanted = Self.middle(of: walls, nearest: offsetNs)
             if abs(wanted - offsetNs) > Self.toleranceNs { offsetNs = wanted }
             return
         }
-        let agreed = agreedWall(walls)
-        let isOff = agreed.map { abs($0 - offsetNs) > boundNs } ?? false
-        if let agreed, persists(isOff, for: Self.persistNs, now) {
-            offsetNs = agreed
-            formingUntilNs = now.monotonicNs + Self.formingNs
+        let stepped = agreedWall(walls).flatMap { agreed, spread in
+            let ns = abs(agreed - offsetNs)
+            return ns > boundNs || ns > 2 * spread && areAllStepped(now) ? agreed : nil
+        }
+        if persists(stepped != nil, for: Self.persistNs, now), let stepped {
+            offsetNs = stepped
+            (formingUntilNs, isFormed) = (now.monotonicNs + Self.formingNs, false)
             return
         }
         let wanted = Self.lowerMiddle((freshCommons(now) + [offsetNs]).sorted())
         if abs(wanted - offsetNs) > Self.toleranceNs { offsetNs = wanted }
+    }
+
+    /// Whether the wall clocks of all members in contact are well ahead of the common clock, or all
+    /// well behind. A mere majority may come from members that have joined, and must not move it.
+    private func areAllStepped(_ now: Now) -> Bool {
+        let heard = peers.filter { now.monotonicNs < $0.heardNs + Self.silenceNs }
+        let distances = (heard.compactMap(\.wall) + [wall(now)]).map { $0 - offsetNs }
+        return isMost(distances.count)
+            && (distances.allSatisfy { $0 > Self.stepNsMin }
+                || distances.allSatisfy { $0 < -Self.stepNsMin })
     }
 
     /// Whether the common clock may jump at any moment, since members have just joined, or this
@@ -326,8 +343,8 @@ public struct CommonClock: Sendable {
     private var boundNs: Int64 { Int64(clamping: boundMs) * 1_000_000 }
 
     /// What the clocks of most members say, if so many agree to within the bound: the middle of
-    /// those that are closest together.
-    private func agreedWall(_ walls: [Int64]) -> Int64? {
+    /// those that are closest together, and how far apart they are.
+    private func agreedWall(_ walls: [Int64]) -> (wall: Int64, spread: Int64)? {
         let count = (peers.count + 1) / 2 + 1
         guard walls.count >= count else { return nil }
         var best: (first: Int, spread: Int64)?
@@ -336,7 +353,7 @@ public struct CommonClock: Sendable {
             if best.map({ spread < $0.spread }) ?? true { best = (first, spread) }
         }
         guard let best, best.spread <= boundNs else { return nil }
-        return Self.lowerMiddle(Array(walls[best.first..<best.first + count]))
+        return (Self.lowerMiddle(Array(walls[best.first..<best.first + count])), best.spread)
     }
 
     private static func lowerMiddle(_ sorted: [Int64]) -> Int64 { sorted[(sorted.count - 1) / 2] }
@@ -375,7 +392,7 @@ public struct CommonClock: Sendable {
         let own = Self.offset(now)
         var reference = offsetNs
         let walls = walls(now)
-        if let agreed = agreedWall(walls) {
+        if let agreed = agreedWall(walls)?.wall {
             // The common clock is about to follow what most members say.
             if !isShared || abs(agreed - offsetNs) > boundNs { reference = agreed }
         } else if !isShared, let first = walls.first, let last = walls.last {
@@ -384,7 +401,8 @@ public struct CommonClock: Sendable {
         }
         let found = ClockJudgement(
             deviationMs: (own - reference) / 1_000_000, boundMs: boundMs)
-        let mayMove = !isSettled(nowNs: now.monotonicNs) || isShared && !isFormed
+        let mayMove =
+            !isSettled(nowNs: now.monotonicNs) || isShared && !isFormed || disagreesSinceNs != nil
         return found == .sound && mayMove ? .unknown : found
     }
 }
