@@ -140,6 +140,18 @@ groups:
         annotations:
           summary: "Martlet node {{ $labels.instance }} rejects writes because its disk is full"
           description: Free some space or enlarge the disk. Writes resume by themselves.
+      # Writes stop at the floor, which is about 1.4 times 'memory', and not at zero.
+      - alert: MartletDiskNearFloor
+        expr: >-
+          martlet_disk_free_bytes < 2 * martlet_disk_floor_bytes
+          or martlet_disk_free_bytes < martlet_disk_floor_bytes + 0.1 * martlet_disk_size_bytes
+          or (martlet_disk_free_bytes < martlet_disk_floor_bytes + 0.3 * martlet_disk_size_bytes
+            and predict_linear(martlet_disk_free_bytes[6h], 86400) < martlet_disk_floor_bytes)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Writes on {{ $labels.instance }} will stop soon: {{ $value | humanize1024 }}B are free"
+          description: They stop at martlet_disk_floor_bytes. Free some space, enlarge the disk or add nodes.
       - alert: MartletDiskFilling
         expr: >-
           martlet_disk_free_bytes / martlet_disk_size_bytes < 0.1

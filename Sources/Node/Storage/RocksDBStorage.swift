@@ -50,6 +50,7 @@ public final class RocksDBStorage: StorageEngine {
     private let isFlushMissing = Atomic(false)
     private let probedFailures = Atomic<UInt64>(0)
     private let freeBytesNow = Atomic<UInt64>(0)
+    private let floorBytesNow = Atomic<UInt64>(0)
     private let rangeDeletions = Atomic<Int>(0)
     private let bytesSinceSpaceCheck = Atomic<Int>(0)
 
@@ -289,6 +290,10 @@ public final class RocksDBStorage: StorageEngine {
         SpaceState(rawValue: spaceStateNow.load(ordering: .relaxed)) ?? .exhausted
     }
 
+    public var spaceBytes: (free: UInt64, floor: UInt64) {
+        (freeBytesNow.load(ordering: .relaxed), floorBytesNow.load(ordering: .relaxed))
+    }
+
     public func checkSpace() throws(StorageError) -> SpaceState {
         try checkSpace(pendingBytes: 0)
         if measuredSpace < .exhausted { probeAfterFailedFlush() }
@@ -313,7 +318,13 @@ public final class RocksDBStorage: StorageEngine {
         let free = try DataDirectory.freeBytes(options.directory)
         let tables = handles.total(.totalTableFilesBytes)
         let left = free - min(free, pendingBytes)
-        let state = space.withLock { $0.update(freeBytes: left, tableFilesBytes: tables) }
+        let (state, floor) = space.withLock {
+            (
+                $0.update(freeBytes: left, tableFilesBytes: tables),
+                $0.floorBytes(tableFilesBytes: tables)
+            )
+        }
+        floorBytesNow.store(floor, ordering: .relaxed)
         freeBytesNow.store(free, ordering: .relaxed)
         spaceStateNow.store(state.rawValue, ordering: .relaxed)
     }
@@ -356,7 +367,7 @@ public final class RocksDBStorage: StorageEngine {
     public var statistics: StorageStatistics {
         checkOpen()
         var all = handles.statistics()
-        all.freeBytes = freeBytesNow.load(ordering: .relaxed)
+        (all.freeBytes, all.floorBytes) = spaceBytes
         return all
     }
 }

@@ -145,6 +145,9 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// What `checkSpace` or a write found last: costs one load.
     var spaceState: SpaceState { get }
 
+    /// The free space at the last check, and that below which clients' values are refused.
+    var spaceBytes: (free: UInt64, floor: UInt64) { get }
+
     /// Frees everything. Nobody may be inside another operation, and none may follow.
     func close()
 }

@@ -29,6 +29,8 @@ public struct StorageStatistics: Equatable, Sendable {
     public var isWriteStopped = false
     /// Free space of the file system at the last check.
     public var freeBytes: UInt64 = 0
+    /// The free space below which clients' values are refused: see `SpaceFloor`.
+    public var floorBytes: UInt64 = 0
 
     public init() {}
 }

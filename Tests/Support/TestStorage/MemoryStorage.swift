@@ -269,6 +269,8 @@ public final class MemoryStorage: StorageEngine {
         }
     }
 
+    public var spaceBytes: (free: UInt64, floor: UInt64) { (.max, 0) }
+
     public var spaceState: SpaceState { state.withLock { $0.space } }
 
     public func close() {

@@ -95,6 +95,10 @@ tests:
         values: 250x40
       - series: 'martlet_disk_free_bytes{job="martlet-bad"}'
         values: 250-1x40
+      - series: 'martlet_disk_floor_bytes{job="martlet-good"}'
+        values: 100x40
+      - series: 'martlet_disk_floor_bytes{job="martlet-bad"}'
+        values: 140x40
       - series: 'martlet_storage_damaged{job="martlet-good"}'
         values: 0x20
       - series: 'martlet_storage_damaged{job="martlet-bad"}'
@@ -201,6 +205,9 @@ tests:
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletDiskFull", alertstate="firing"})
         eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
+      - expr: count by (job) (ALERTS{alertname="MartletDiskNearFloor", alertstate="firing"})
+        eval_time: 6m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletDiskFilling", alertstate="firing"})
         eval_time: 40m

@@ -54,6 +54,10 @@ struct StorageMetrics {
             .gauge(
                 "martlet_disk_free_bytes", "Free space on the file system of 'data-dir'.",
                 Double(statistics.freeBytes)),
+            .gauge(
+                "martlet_disk_floor_bytes",
+                "Free space below which writes are rejected: 'disk-floor' and the reserve.",
+                Double(statistics.floorBytes)),
             Metric(
                 "martlet_disk_size_bytes", .gauge,
                 "Size of the file system of 'data-dir', without blocks reserved for root.",
