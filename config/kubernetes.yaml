@@ -134,8 +134,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # Unlike /ready, /serving keeps the fittest pods in the Service when all disks are full.
           readinessProbe:
-            httpGet: {path: /ready, port: admin}
+            httpGet: {path: /serving, port: admin}
             periodSeconds: 2
             timeoutSeconds: 2
           securityContext:

@@ -48,3 +48,13 @@ static inline int martlet_affinity_count(int process) {
     }
     return count;
 }
+
+/* How often in a row the kernel has resent a segment, or probed a closed window, without an
+   acknowledgement; -1 if the call fails. These are the first fields of `struct tcp_info`. */
+static inline int martlet_tcp_retries(int socket) {
+    const int tcp_level = 6, tcp_info = 11;
+    struct { unsigned char state, ca_state, retransmits, probes; } info;
+    unsigned size = sizeof info;
+    if (syscall(__NR_getsockopt, socket, tcp_level, tcp_info, &info, &size) != 0) return -1;
+    return info.retransmits + info.probes;
+}

@@ -11,6 +11,8 @@ public struct ConsistencyOverride: Sendable, Equatable {
     public var quorums = Quorums()
     /// Set by `CLIENT NO-TOUCH`.
     public var leavesUseUnchanged = false
+    /// Set for a client that tries another node sooner than it would wait for a stall to end.
+    public var failsFast = false
     /// 0 for none.
     private var timeout: UInt32 = 0
 

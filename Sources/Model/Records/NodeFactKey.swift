@@ -15,6 +15,8 @@ public import MartletPlacement
 //     key "raft-entry" u64 (big endian)  an entry of the log, by its index
 //     key "life"            u64 (big endian): the number of the latest run
 //     key "founding"        present: this directory may found a cluster, and has not yet
+//     key "provisional"     u64 (big endian), 1 on the founder and 2 on the others: present until
+//                           every node of the founder's `join` list has answered
 //     key "foreign-cluster" 16 bytes: the cluster whose members knew this node's address for one of
 //                           theirs; present as long as this node must not serve its own cluster
 //     key "unclean-starts"  u64 (big endian): starts after a run that had not ended in order
@@ -51,6 +53,7 @@ public enum NodeFactKey {
     public static let uncleanStarts = Array("unclean-starts".utf8)
     public static let life = Array("life".utf8)
     public static let founding = Array("founding".utf8)
+    public static let provisional = Array("provisional".utf8)
     public static let foreignCluster = Array("foreign-cluster".utf8)
     public static let flushBegun = Array("flush-begun".utf8)
     public static let promise = Array("promise".utf8)

@@ -10,6 +10,8 @@ public import MartletRESP
 public protocol AdminBackend: Sendable {
     /// Why requests cannot be served yet or any more; nil when they can. Must not wait.
     var unreadiness: String? { get }
+    /// The same, but nil if it is only a condition of the node in which no peer is better off.
+    var reasonToAvoid: String? { get }
 
     func status() throws(AdminError) -> StatusReport
     func ring() throws(AdminError) -> RingReport

@@ -11,6 +11,7 @@ public import MartletSettings
 ///     GET  /              the dashboard; its files are below /dashboard/
 ///     GET  /health        200 as long as the process answers; no password needed
 ///     GET  /ready         200 when the node serves requests, 503 and the reason when not; likewise
+///     GET  /serving       the same for load balancers: also 200 when no other node is fitter
 ///     GET  /metrics       Prometheus' text format
 ///     GET  /v1            the addresses below
 ///     GET  /v1/status     `StatusReport`
@@ -84,12 +85,12 @@ public struct AdminRouter: Sendable {
     }
 
     /// What an orchestrator asks for, over and over.
-    public static let probes = ["/health", "/ready"]
+    public static let probes = ["/health", "/ready", "/serving"]
 
     private static let routes = commonRoutes + regionRoutes
     private static let commonRoutes: [(path: String, methods: [String])] = [
         ("/", ["GET"]), ("/health", ["GET"]), ("/ready", ["GET"]), ("/metrics", ["GET"]),
-        ("/v1", ["GET"]), ("/v1/status", ["GET"]), ("/v1/ring", ["GET"]),
+        ("/serving", ["GET"]), ("/v1", ["GET"]), ("/v1/status", ["GET"]), ("/v1/ring", ["GET"]),
         ("/v1/statistics", ["GET"]),
         ("/v1/hints", ["GET"]), ("/v1/indexes", ["GET"]), ("/v1/repair", ["GET", "POST"]),
         ("/v1/keyspaces", ["GET", "PUT", "DELETE"]),
@@ -163,6 +164,8 @@ public struct AdminRouter: Sendable {
         case "/health": return .text(200, "ok")
         case "/ready":
             return backend.unreadiness.map { .text(503, $0) } ?? .text(200, "ready")
+        case "/serving":
+            return backend.reasonToAvoid.map { .text(503, $0) } ?? .text(200, "serving")
         case "/metrics":
             let text = Metric.text(try backend.metrics())
             return HTTPResponse(contentType: Metric.contentType, body: Array(text.utf8))

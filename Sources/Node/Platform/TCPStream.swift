@@ -134,11 +134,6 @@ public final class TCPStream: LoopHandle {
         if !isReadingPaused || tls != nil { startReading() }
     }
 
-    /// Makes the kernel probe a silent peer after `idleSeconds`, so that a dead one is noticed.
-    public func setKeepAlive(idleSeconds: UInt32) {
-        if state == .open { unsafe uv_tcp_keepalive(handle, 1, idleSeconds) }
-    }
-
     private func startReading() {
         unsafe uv_read_start(
             stream,

@@ -77,7 +77,9 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var pr = 0
     public internal(set) var pw = 0
     public internal(set) var dw = 0
-    public internal(set) var requestTimeoutMs = 0
+    /// Nil for `auto`.
+    var chosenTimeoutMs: Int?
+    public internal(set) var stallWaitMs: Int?
     public internal(set) var clockDriftMsMax = 0
     public internal(set) var contextActorsMax = 0
     public internal(set) var hintBytesMax = 0
@@ -137,6 +139,9 @@ public struct Configuration: Sendable, Equatable {
     public var listen: SocketAddress {
         listeners.lazy.compactMap(\.tcp).first ?? SocketAddress(host: "", port: 0)
     }
+
+    public var requestTimeoutMs: Int { chosenTimeoutMs ?? 1000 }
+    public var hasChosenTimeout: Bool { chosenTimeoutMs != nil }
 
     static let defaults = Configuration(resetting: Setting.all)
 

@@ -28,7 +28,7 @@ extension Setting {
             default: "127.0.0.1:7381",
             "HTTP address for martletctl, Prometheus and browsers",
             """
-            Serves /metrics, /health, /ready, the JSON API under /v1 and the admin page. An address
+            Serves /metrics, health checks, the JSON API under /v1 and the admin page. An address
             that other machines can reach needs a 'password' (see 'protected-mode').
             """),
         Setting(

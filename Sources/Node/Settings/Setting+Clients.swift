@@ -31,9 +31,10 @@ extension Setting {
             "how long a stopping node waits for requests in flight",
             """
             After SIGTERM or SHUTDOWN the node refuses new requests, finishes those in flight, and
-            exits as soon as that is done. Requests still in flight at this timeout lose their
-            connection, and their outcome is unknown. Keep it above 'request-timeout-ms', and below
-            the time after which the service manager kills the process. 0 skips the drain.
+            exits as soon as that is done. Requests still in flight at this timeout, such as those
+            that wait for a stall to end, lose their connection, and their outcome is unknown.
+            Keep it above 'request-timeout-ms', and below the time after which the service manager
+            kills the process. 0 skips the drain.
             """),
         Setting(
             .clients, "value-max", \.valueBytesMax,

@@ -8,7 +8,8 @@ extension Setting {
             bootstraps a single-node cluster. Later starts use the members stored in 'data-dir', and
             use this list to find members whose address has changed. List two or three, so that one
             can be down. All nodes can share one list that includes themselves: the first entry
-            bootstraps the cluster once all others have answered that they have none.
+            bootstraps the cluster, which serves keys once all others have joined or answered that
+            they have none.
             """),
         Setting(
             .cluster, "found", \.isFounding, Flag(), default: "no",
@@ -16,7 +17,8 @@ extension Setting {
             """
             A node without 'join' bootstraps a cluster when 'data-dir' is missing or empty. It
             refuses if the directory holds the remains of a database, and it stops serving if
-            members of another cluster list its address. With yes it bootstraps and serves anyway.
+            members of another cluster list its address. The first node of a 'join' list serves no
+            key until all others have answered. With yes it bootstraps and serves anyway.
             Use it for one start, never in the configuration file, where it would create a second
             cluster after the loss of the directory. It also confirms that a restored directory that
             lists no other member is the whole cluster, which re-enables tombstone GC.

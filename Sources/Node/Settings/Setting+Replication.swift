@@ -70,13 +70,25 @@ extension Setting {
             Both stay writable when nodes fail. Overridden by a keyspace (`martletctl keyspace`).
             """),
         Setting(
-            .replication, "request-timeout-ms", \.requestTimeoutMs,
-            TimeSpan(.milliseconds, 10...600_000), default: "1000", isChangeable: true,
+            .replication, "request-timeout-ms", \.chosenTimeoutMs,
+            Automatic(TimeSpan(.milliseconds, 10...600_000)), default: "auto", isChangeable: true,
             "time that a request waits for its replicas",
             """
-            After it the client gets -NOQUORUM with the number that answered. A write that timed out
-            may still take effect. If it is too low, short disk or network stalls become errors; if
-            it is too high, doomed requests hold memory for longer.
+            After it, and 'stall-wait-ms', the client gets -NOQUORUM with the number that answered.
+            A write that timed out may still take effect. Lock leases and retries scale with it.
+            'auto' is 1000, followed by the stall wait. If it is too low, short disk or network
+            stalls become errors; if it is too high, a failed node's locks last longer.
+            """
+        ).showing(\.requestTimeoutMs),
+        Setting(
+            .replication, "stall-wait-ms", \.stallWaitMs,
+            Automatic(TimeSpan(.milliseconds, 0...600_000)), default: "auto", isChangeable: true,
+            "further time that a request waits for stalled replicas",
+            """
+            Many Redis programs exit on -NOQUORUM, so a command waits this much longer for replicas
+            that are slow, paused or cut off. It does not wait for those that refuse connections,
+            or if it has a TIMEOUT of its own. 'auto' is 15000 while 'request-timeout-ms' is 'auto',
+            and 0 otherwise. If it is too high, clients learn late of a lasting outage.
             """),
         Setting(
             .replication, "clock-drift-max-ms", \.clockDriftMsMax,

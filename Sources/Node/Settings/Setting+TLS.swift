@@ -75,7 +75,8 @@ extension Setting {
             "require a certificate from TLS clients on the client and admin ports",
             """
             With optional, a certificate is verified only if the client presents one. Passwords apply
-            in addition. /health and /ready never need a certificate, and the peer port always does.
+            in addition. /health, /ready and /serving never need a certificate, and the peer port
+            always does.
             """),
         Setting(
             .tls, "tls-protocols", \.tlsProtocols, TLSProtocolsType(), default: "TLSv1.2 TLSv1.3",

@@ -55,6 +55,8 @@ public struct Setting: Sendable {
     /// Takes over a value that breaks the rule but may start a node, and returns a warning.
     private let tolerate: @Sendable (String, inout Configuration) -> String?
     private let render: @Sendable (Configuration) -> [String]
+    /// What CONFIG GET shows in place of `auto`, where clients expect a number.
+    private var effective: (@Sendable (Configuration) -> Int)?
 
     /// A setting with one value.
     init<Value: Sendable>(
@@ -125,6 +127,12 @@ public struct Setting: Sendable {
         self.render = { $0[keyPath: field].map(type.format) }
     }
 
+    func showing(_ effective: @escaping @Sendable (Configuration) -> Int) -> Setting {
+        var setting = self
+        setting.effective = effective
+        return setting
+    }
+
     /// Puts `texts` into `configuration`: one text, or any number for a repeatable setting.
     func set(
         _ texts: [String], in configuration: inout Configuration
@@ -164,6 +172,7 @@ public struct Setting: Sendable {
 
     /// The value as CONFIG GET shows it: secrets only say whether they are set.
     public func shown(in configuration: Configuration) -> String {
+        if let effective { return "\(effective(configuration))" }
         let text = render(configuration).joined(separator: " ")
         return isSecret ? Secret(text).description : text
     }

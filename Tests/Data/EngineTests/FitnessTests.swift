@@ -111,15 +111,20 @@ import Testing
     }
 
     @Test(arguments: [0, 2])
-    func `pops that need a lagging replica fail without taking a job`(place: Int) throws {
+    func `pops that need a lagging replica fail or wait, and lose no job`(place: Int) throws {
         let queue = try QueueCluster(nodes: 3)
         let (lagging, stopped, healthy) = (place + 1, 2, 3 - place)
         try queue.letFallBehind(lagging, through: stopped)
         queue.cluster.drainAndStop(stopped)
-        for pop in Self.pops { #expect(try queue.test.ask(pop, at: healthy).isError, "\(pop)") }
+        for pop in Self.pops[..<2] {
+            #expect(try queue.test.ask(pop, at: healthy).isError, "\(pop)")
+        }
+        let blocked = try Self.pops[2...].map { try queue.test.send($0, at: healthy) }
+        queue.cluster.wait(ms: 3000)
+        #expect(blocked.map(\.openCount) == [1, 1])
         queue.cluster.start(stopped)
-        queue.cluster.wait(ms: 2000)
-        #expect(try queue.test.ask("LLEN q", at: healthy) == .integer(200))
+        for connection in blocked { #expect(try !queue.test.replies(connection)[0].isError) }
+        #expect(try queue.test.ask("LLEN q", at: healthy) == .integer(198))
     }
 
     @Test func `a node whose disk hangs forwards its clients' commands`() throws {

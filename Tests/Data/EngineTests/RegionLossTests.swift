@@ -52,6 +52,35 @@ import Testing
             .map(\.0)
     }
 
+    /// Among more than three replicas, a proposal stays in doubt if a cut loses an acceptance.
+    @Test(arguments: [([3, 3], false), ([3, 2], false), ([3, 3], true)], [0, 30, 90, 150])
+    func `commands outlast ten seconds without the other region`(
+        shape: (sizes: [Int], isCut: Bool), startMs: UInt64
+    ) throws {
+        let test = try makeCluster(shape.sizes, hasLogs: true) { $0.consistency.stallMs = 15_000 }
+        let (cluster, others) = (test.cluster, 4...test.cluster.nodes.count)
+        func send(_ round: Int) throws -> [ClientConnection] {
+            try (shape.isCut ? ["qe"] : ["qe", "qg", "lin"]).map { "\($0)\(round)" }.flatMap {
+                ["SET \($0)1 v", "INCR \($0)2", "DEL \($0)3", "[INCR \($0)6, INCR \($0)7]"]
+            }.map { try test.send($0) }
+        }
+        var connections = try send(0)
+        cluster.wait(ms: startMs)
+        for other in others {
+            if !shape.isCut { cluster.pause(other) }
+            for node in 1...3 where shape.isCut { cluster.mail.cut(node, other, refuses: false) }
+        }
+        cluster.wait(ms: 8000)
+        connections += try send(1)
+        cluster.wait(ms: 2000)
+        for other in others {
+            if !shape.isCut { cluster.resume(other) }
+            for node in 1...3 { cluster.mail.heal(node, other) }
+        }
+        let errors = try connections.flatMap(test.replies).enumerated().filter(\.1.isError)
+        #expect(errors.map { "\($0): \($1)" } == [])
+    }
+
     // MARK: Regions of different sizes
 
     @Test(arguments: [[3, 2], [3, 1, 1]], [false, true])
@@ -149,7 +178,11 @@ import Testing
         try fill(key, test)
         let commands = repeatable(key)
         cut(test, around: 0, isSilent: isSilent)
-        for command in commands { try test.ask("CONSISTENCY W 1; " + command) }
+        for (index, command) in commands.enumerated() {
+            // Transactions follow. One that began before the cut is noticed would stay in doubt.
+            if index == 6 { test.cluster.wait(ms: 2000) }
+            try test.ask("CONSISTENCY W 1; " + command)
+        }
         let count = try test.ask("GET ql")
         #expect(try acknowledged(commands + ["DEL \(key)z", "[GET \(key)3]"], test) == [])
         #expect(try test.ask("GET ql") == count)

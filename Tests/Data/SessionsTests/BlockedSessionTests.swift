@@ -57,6 +57,37 @@ import Testing
         }
     }
 
+    @Test func `a first attempt without a quorum is repeated, also past the timeout`() throws {
+        try SessionHarness.run { harness in
+            let client = harness.connect()
+            harness.send(["BLPOP q 0"], from: client)
+            try harness.notify(.joined(mayTry: true), "q")
+            client.session.blocked?.stop(with: .nullArray)
+            for _ in 0..<2 {
+                try harness.answer("q", .error("NOQUORUM", .notDone, "none"))
+                #expect(client.stream.takeLines() == [])
+                harness.desk.secondPassed()
+            }
+            #expect(client.session.isBlocked)
+            try harness.answer("q", .array([.bulk("x")]))
+            #expect(client.stream.takeLines().last == "x")
+        }
+    }
+
+    @Test(arguments: [Reply.nullArray, .error("NOQUORUM", .notDone, "none")])
+    func `a drain closes the connection of a blocked client`(first: Reply) throws {
+        try SessionHarness.run { harness in
+            let client = harness.connect()
+            harness.send(["BLPOP q 0"], from: client)
+            try harness.notify(.joined(mayTry: true), "q")
+            try harness.answer("q", first)
+            harness.desk.beginDrain()
+            harness.settle()
+            #expect(client.stream.takeLines() == [])
+            #expect(client.stream.ending == .whenHeard)
+        }
+    }
+
     @Test func `a client that is unblocked during a pop still gets the element`() throws {
         try SessionHarness.run { harness in
             let client = try Self.block(["BLPOP q 0"], harness)

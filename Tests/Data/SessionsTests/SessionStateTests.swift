@@ -230,9 +230,26 @@ import Testing
         }
     }
 
+    @Test(arguments: [[], ["GET b", "PING"], ["MULTI", "SET b 1", "EXEC"]])
+    func `a drain closes a plain client's connection in place of a refusal`(later: [String]) throws
+    {
+        try SessionHarness.run { node in
+            let client = node.connect()
+            node.send(["GET a"], from: client)
+            node.desk.beginDrain()
+            node.send(later, from: client)
+            #expect(client.stream.ending == nil)
+            try node.answer("a", .integer(1))
+            #expect(client.stream.takeLines() == [":1"])
+            #expect(client.stream.ending == .whenHeard)
+            #expect(node.requestedKeys.isEmpty)
+        }
+    }
+
     @Test func `a drain finishes what is in flight, refuses the rest and half-closes`() throws {
         try SessionHarness.run { node in
             let client = node.connect()
+            client.session.noteFetchedSlotMap()
             node.send(["GET a"], from: client)
             node.desk.beginDrain()
             node.send(["GET b"], from: client)

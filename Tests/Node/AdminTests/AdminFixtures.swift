@@ -16,6 +16,7 @@ final class FixedBackend: AdminBackend {
     init(failing failure: AdminError? = nil) { self.failure = Synchronization.Mutex(failure) }
 
     var unreadiness: String? { failure.withLock { $0?.description } }
+    var reasonToAvoid: String? { unreadiness }
 
     private func check() throws(AdminError) {
         if let error = failure.withLock({ $0 }) { throw error }

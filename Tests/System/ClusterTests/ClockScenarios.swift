@@ -107,10 +107,38 @@ extension ClusterScenarios {
                     try keys.map { try node.call("GET", $0) }
                 }
                 let areGone = values.allSatisfy { $0 == .null }
-                #expect(values.allSatisfy { $0 == .bulk("x") } || earliest.hasPassed, "\(values)")
+                let areThere = values.allSatisfy { $0.text == "x" }
+                #expect(areThere || earliest.hasPassed, "\(values)")
                 #expect(areGone || !mustBeGone, "\(values)")
                 return areGone
             }
+        }
+
+        @Test func `expiry follows when all clocks are set back`() throws {
+            let cluster = try Cluster(nodes: 0)
+            var clocks: [FakeClock] = []
+            for _ in 0..<3 { try cluster.add { clocks.append(try $0.useClock(aheadSeconds: 20)) } }
+            try cluster.waitUntilReady()
+            // Until then the cluster clock follows any step, for the members that have joined.
+            sleep(6)
+            #expect(try cluster[0].call("SET", "key", "before") == .ok)
+            for clock in clocks { try clock.set(aheadSeconds: 0) }
+            try wait(for: "the step") {
+                try cluster.nodes.allSatisfy {
+                    let seconds = try $0.call("TIME").items?[0].text.flatMap(Double.init)
+                    return seconds ?? .infinity < Date().timeIntervalSince1970 + 5
+                }
+            }
+            // The nodes have noticed it, but the cluster clock has not followed yet.
+            sleep(1)
+            let atMs = "\(Int(Date().timeIntervalSince1970 * 1000) + 10_000)"
+            #expect(try cluster[1].call("SET", "lock", "mine", "NX", "PXAT", atMs) == .ok)
+            #expect(try cluster[2].call("SET", "lock", "yours", "NX", "PXAT", atMs) == .null)
+            try wait(for: "the log") {
+                cluster.nodes.allSatisfy { $0.log.contains("the cluster clock has shifted") }
+            }
+            #expect(try cluster[1].call("SET", "key", "after") == .ok)
+            #expect(try cluster[0].call("GET", "key") == .bulk("after"))
         }
 
         @Test func `a flush through any node drops what every other has written`() throws {

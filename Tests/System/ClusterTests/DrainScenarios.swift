@@ -99,9 +99,12 @@ extension ClusterScenarios.DrainScenarios {
     }
 
     /// Two nodes, of which the first has a write in flight until the second is resumed.
-    private func stalledWrite() throws -> (cluster: Cluster, client: RedisConnection) {
+    private func stalledWrite(after first: [String] = ["PING"]) throws -> (
+        cluster: Cluster, client: RedisConnection
+    ) {
         let cluster = try Cluster(nodes: 2, Self.patient)
         let client = try cluster[0].connect()
+        #expect(try !client.call(first).isError)
         #expect(try client.call("SET", "key", "1") == .ok)
         cluster[1].pause()
         // The reply to the first shows that both have been read.
@@ -116,7 +119,7 @@ extension ClusterScenarios.DrainScenarios {
     }
 
     @Test func `a write in flight is answered, later ones are refused, a peer leads`() throws {
-        let (cluster, client) = try stalledWrite()
+        let (cluster, client) = try stalledWrite(after: ["CLUSTER", "SLOTS"])
         try beginDrain(cluster[0])
         #expect(try cluster[0].get("/ready").status == 503)
         try client.send("MULTI\r\nSET key 3\r\nEXEC\r\n")
@@ -129,6 +132,18 @@ extension ClusterScenarios.DrainScenarios {
         #expect(cluster[0].log.contains("no longer the Raft leader"))
         #expect(cluster[1].log.contains("a member is shutting down"))
         #expect(try cluster[1].call("DCALL", "R", "1", "DO", "GET", "key") == .bulk("2"))
+    }
+
+    @Test func `a plain client gets a closed connection and no error`() throws {
+        let node = try Server.alone()
+        let waiters = try ["BRPOP q 0", "BLMOVE q r LEFT LEFT 0", "XREAD BLOCK 0 STREAMS s $"].map {
+            let waiter = try node.connect()
+            try waiter.send($0 + "\r\n")
+            return waiter
+        }
+        try wait(for: "three blocked clients") { try node.info("blocked_clients") == "3" }
+        #expect(try node.stop() == .exited(0))
+        for waiter in waiters { #expect(try waiter.receiveToEnd() == []) }
     }
 
     @Test func `the timeout ends a drain in order`() throws {

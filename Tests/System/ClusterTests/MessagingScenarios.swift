@@ -118,9 +118,10 @@ extension ClusterScenarios.MessagingScenarios {
         #expect(try await reader.value == 0)
     }
 
-    @Test func `a node that stops ends its clients' waits with a refusal`() throws {
+    @Test func `a node that stops ends a cluster client's wait with a refusal`() throws {
         let cluster = try Cluster(nodes: 1)
         let worker = try cluster[0].connect()
+        _ = try worker.call("CLUSTER", "SLOTS")
         try worker.send("BLPOP jobs 0\r\n")
         try waitForBlocked(1, in: cluster)
         _ = try cluster[0].stop()

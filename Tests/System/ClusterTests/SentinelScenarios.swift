@@ -197,7 +197,7 @@ extension ClusterScenarios.SentinelScenarios {
         try cluster.waitForMaster(0)
     }
 
-    @Test func `the HAProxy example uses the nodes that are ready`() throws {
+    @Test func `the HAProxy example uses the fittest nodes`() throws {
         let (cluster, folder) = (try Cluster(nodes: 3), try TemporaryFolder())
         let front = Place.loopback().client
         let example = Self.folder.appending(path: "../../../config/haproxy.cfg")
@@ -224,8 +224,19 @@ extension ClusterScenarios.SentinelScenarios {
         try waitUntilOnly([0, 1, 2])
         #expect(try cluster[0].call("CONFIG", "SET", "disk-floor", "1tb") == .ok)
         try waitUntilOnly([1, 2])
-        #expect(try cluster[0].call("CONFIG", "SET", "disk-floor", "16mb") == .ok)
+        // Full nodes still serve reads and deletes, unless there is a better one.
+        for node in cluster.nodes[1...] { try node.call("CONFIG", "SET", "disk-floor", "1tb") }
         try waitUntilOnly([0, 1, 2])
+        for node in cluster.nodes { #expect(try node.get("/ready").status == 503) }
+        let floor = Int(try cluster[0].metric("martlet_disk_floor_bytes"))
+        #expect((1 << 40..<1 << 40 + 1 << 30).contains(floor))
+        #expect(try cluster[0].call("SET", "k", "v").text?.contains("below \(floor) bytes") == true)
+        for node in cluster.nodes { try node.call("CONFIG", "SET", "disk-floor", "16mb") }
+        for node in cluster.nodes {
+            try wait(for: "space") {
+                try node.call("DCALL", "W", "3", "DO", "SET", "k", "v") == .ok
+            }
+        }
         // No connection fails, also before the health check has noticed.
         cluster[1].kill()
         for count: Int64 in 1...6 {

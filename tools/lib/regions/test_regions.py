@@ -434,6 +434,22 @@ class Soak(Case):
         cluster.wan.heal()
         wait_for("the cut to end", lambda: reachable() == [3] * 6)
 
+    def test_busy_nodes_notice_a_cut_that_spares_the_witness(self) -> None:
+        cluster = self.cluster({"eu": 3, "us": 3, WITNESS: 1}, spared=WITNESS, shards=2)
+        cluster.form()
+        eu, us, _ = cluster.regions.values()
+        pairs = [(node, "us") for node in eu] + [(node, "eu") for node in us]
+        for _ in range(3):
+            wait_for("all links", lambda: all(
+                regions_seen_by(node)[name]["reachable"] == 3 for node, name in pairs))
+            # The comparisons that follow a new link may take long, and so have no timeout.
+            cluster.wan.cut()
+            started = time.monotonic()
+            wait_for("the cut to be noticed", lambda: all(
+                regions_seen_by(node)[name]["reachable"] == 0 for node, name in pairs))
+            self.assertLess(time.monotonic() - started, 30)
+            cluster.wan.heal()
+
     def test_local_writes_beyond_the_rate_limit_fail_no_global_write(self) -> None:
         settings = {"wan-rate-max": "2mb", "request-timeout-ms": 3000}
         cluster = self.cluster({"eu": 3, "us": 3}, None, **settings)

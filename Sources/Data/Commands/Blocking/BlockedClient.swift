@@ -8,6 +8,9 @@ public import MartletRESP
 /// After that it tries a key when that key's home gives it a turn. It never ends during an attempt,
 /// whose element would be lost. A stream reader counts as joined from the start: see
 /// `BlockingWait.isForStreams`.
+///
+/// An attempt that has failed without taking anything is repeated. Until one has found the keys
+/// empty, the command outlasts its timeout, whose reply would claim that they are.
 public struct BlockedClient: Sendable {
     public enum Action: Sendable, Equatable {
         /// Try these keys in order, and report the reply to `finishAttempt`.
@@ -20,7 +23,7 @@ public struct BlockedClient: Sendable {
 
     private enum Phase: Equatable {
         case joining(missing: Int)
-        case attempting(turns: [Int])
+        case attempting([Int], turns: [Int])
         case waiting
         case finished
     }
@@ -28,16 +31,23 @@ public struct BlockedClient: Sendable {
     /// Errors that a later attempt may not get.
     private static let transientCodes = ["NOQUORUM", "OVERLOADED", "CLUSTERDOWN", "TRYAGAIN"]
 
+    /// Whether a failure of the first attempt is the reply, for a client that tries another node.
+    private let failsFast: Bool
+
     private var phase: Phase
     private var admitted: [Int] = []
     /// Turns that no attempt has used yet.
     private var turns: [Int] = []
+    /// The keys of failed attempts.
+    private var failed: [Int] = []
     /// The reply if the current attempt finds nothing.
     private var ending: Reply?
     /// Whether the command has found its keys empty, and so counts as blocked.
     public private(set) var hasWaited = false
 
-    public init(keyCount: Int) { phase = .joining(missing: keyCount) }
+    public init(keyCount: Int, failsFast: Bool = false) {
+        (phase, self.failsFast) = (.joining(missing: keyCount), failsFast)
+    }
 
     public mutating func noteJoined(_ key: Int, mayTry: Bool) -> [Action] {
         guard case .joining(let missing) = phase else { fatalError("a key was joined twice") }
@@ -52,36 +62,49 @@ public struct BlockedClient: Sendable {
     }
 
     public mutating func finishAttempt(_ reply: Reply) -> [Action] {
-        guard case .attempting(let used) = phase else { fatalError("no attempt was made") }
+        guard case .attempting(let tried, let used) = phase else {
+            fatalError("no attempt was made")
+        }
         let error = reply.errorLine
         let isTransient =
             error?.outcome == .notDone && Self.transientCodes.contains { $0 == error?.code }
-        guard reply == .null || reply == .nullArray || hasWaited && isTransient else {
+        if reply == .null || reply == .nullArray {
+            hasWaited = true
+        } else if isTransient, hasWaited || !failsFast {
+            failed = tried
+        } else {
             phase = .finished
             return [.finish(reply)]
         }
-        (phase, hasWaited) = (.waiting, true)
+        phase = .waiting
         // A turn that has come meanwhile is passed after its own attempt.
         let passes = used.filter { !turns.contains($0) }.map(Action.pass)
         return (ending == nil ? passes : []) + goOn()
     }
 
+    /// Repeats a failed attempt, if there is one.
+    public mutating func retry() -> [Action] {
+        guard phase == .waiting, !failed.isEmpty else { return [] }
+        admitted += failed
+        return goOn()
+    }
+
     /// Ends the wait with `reply`. The first attempt is still made, and one in flight may succeed.
     public mutating func stop(with reply: Reply) -> [Action] {
-        ending = ending ?? reply
+        if ending == nil || !hasWaited && reply.isError { ending = reply }
         return goOn()
     }
 
     private mutating func goOn() -> [Action] {
         guard phase == .waiting else { return [] }
-        let keys = (exchange(&admitted, with: []) + turns).sorted()
-        if !keys.isEmpty, ending == nil || !hasWaited {
-            phase = .attempting(turns: exchange(&turns, with: []))
-            let distinct = keys.indices.filter { $0 == 0 || keys[$0] != keys[$0 - 1] }
-            return [.attempt(distinct.map { keys[$0] }, isRetry: hasWaited)]
+        let due = exchange(&admitted, with: []) + turns
+        if !due.isEmpty, ending == nil || !hasWaited {
+            let keys = Set(due + exchange(&failed, with: [])).sorted()
+            phase = .attempting(keys, turns: exchange(&turns, with: []))
+            return [.attempt(keys, isRetry: hasWaited)]
         }
-        hasWaited = true
-        guard let ending else { return [] }
+        if failed.isEmpty { hasWaited = true }
+        guard let ending, hasWaited || ending.isError else { return [] }
         phase = .finished
         return [.finish(ending)]
     }

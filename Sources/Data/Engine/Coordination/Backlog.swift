@@ -98,7 +98,7 @@ extension Coordination {
             case .slow(let id): wakeRead(id, isSlow: true, &store, &context)
             case .due(let id) where FlightKind(of: id) == .write: wakeWrite(id, &store, &context)
             case .due(let id): wakeRead(id, isSlow: false, &store, &context)
-            case .lost(let id, let node): noteFailure(of: id, at: node, nil, &store, &context)
+            case .lost(let id, let node): noteLost(request: id, at: node, &store, &context)
             case .interrupted(let round): keepHints(of: round, &context)
             }
         }

@@ -228,6 +228,21 @@ extension Coordination {
         }
     }
 
+    /// Releases the locks that came through a connection which has closed. Their rounds have
+    /// failed with it, so that each would be held until its lease ends.
+    mutating func dropLocks(
+        through link: LinkID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        // Those that wait go first, or each would be granted in turn.
+        let locks = lockService.keyLocks.all.filter {
+            $0.lock.owner.link == link && $0.lock.isOfMajority
+        }
+        for (key, lock) in locks.filter({ !$0.lock.isGranted }) + locks.filter(\.lock.isGranted)
+        where lockService.revoke(lock, on: key, &context) {
+            unlock(key, of: lock.owner, &store, &context)
+        }
+    }
+
     /// Releases the locks of a node that has become unreachable.
     mutating func dropLocks(
         of node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext

@@ -56,6 +56,8 @@ struct Coordination: Sendable {
     var linksOpenedNs: [NodeNumber: UInt64] = [:]
     var startupLinks = StartupLinks()
     var stalledPeers = StalledPeers()
+    var suspended = SuspendedRequests()
+    var nextSilenceReviewNs: UInt64 = 0
     /// Of `reviewStalls`.
     var nextReviewNs: UInt64 = 0
     var nextHoldersReviewNs: UInt64 = 0
@@ -69,6 +71,8 @@ struct Coordination: Sendable {
     /// The reply to every command while this node must not serve.
     private(set) var suspension: Reply?
     private(set) var clockJudgement: ClockJudgement
+    /// When `clockJudgement` last ceased to be sound.
+    private(set) var clockSoundUntilNs: UInt64?
     private(set) var areWritesHeld = false
     private(set) var isLeaving = false
 
@@ -109,7 +113,9 @@ struct Coordination: Sendable {
     }
 
     mutating func judgeClock(_ judgement: ClockJudgement, _ context: inout ShardContext) {
+        if clockJudgement == .sound { clockSoundUntilNs = context.now.monotonicNs }
         clockJudgement = judgement
+        wakeRetries(&context)
         context.clock.isSound = judgement == .sound
     }
 
@@ -173,7 +179,7 @@ struct Coordination: Sendable {
             firstLinkNs = context.now.monotonicNs
         }
         lockService.intents.noteLinkOpened(context.now)
-        if startupLinks.isWaiting { wakeRetries(&context) }
+        if startupLinks.isWaiting || clockJudgement != .sound { wakeRetries(&context) }
     }
 
     mutating func noteLinkClosed(to node: NodeNumber) { forwarding.clocks.forget(node) }
@@ -289,6 +295,7 @@ struct Coordination: Sendable {
         if !stalledPeers.isEmpty { stalledPeers.tick(&context) }
         if batchRounds.rounds.count > 0 { reviewBatches(&store, &context) }
         reviewStalls(&store, &context)
+        reviewSilence(&store, &context)
         tickRegions(&context)
         precomputations.tick(&replies, &context)
         storePrecomputed(&store, &context)

@@ -30,6 +30,9 @@ extension DataPlane {
         reach.isCutOff =
             request.lacksRegion(of: replicas, context)
             || reach.isGlobal && request.writeShortfall(replicas, unreached, fallbacks: 0) != nil
+        if reach.isCutOff, Coordination.awaitsSilentReplicas(request, replicas, &context) {
+            reach.isCutOff = false
+        }
         return reach
     }
 

@@ -28,9 +28,18 @@ extension DataPlane {
 
     public func canReach(_ node: NodeNumber) -> Bool { context.routing.canReach(node) }
 
+    /// Whether some member is unreachable, and may still be back within `ms` of falling silent.
+    public mutating func readHasSilentMember(forMs ms: UInt32) -> Bool {
+        context.routing.members.contains { context.awaits($0, forMs: ms) }
+    }
+
     /// This node's `catchingUp` is the one that it has announced, so that all members agree on it.
     public mutating func readFitness(of node: NodeNumber) -> Fitness {
         context.routing.fitness(of: node)
+    }
+
+    public mutating func readIsCatchingUp(_ node: NodeNumber) -> Bool {
+        context.routing.state(of: node).isCatchingUp
     }
 
     public mutating func readCatchUp() -> CatchUpStatus {

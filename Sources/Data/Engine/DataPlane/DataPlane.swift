@@ -62,7 +62,8 @@ public struct DataPlane: Sendable {
         case .instructed(.leaseRenewed(let id, let ms)):
             coordination.renewLease(of: id, ms: ms, context.now)
         case .intentsFound(let records): coordination.lockService.intents.restore(records, &context)
-        case .requestTimeoutChanged(let ms): context.settings.requestTimeoutMs = ms
+        case .requestTimeoutChanged(let ms, let stallMs):
+            (context.settings.requestTimeoutMs, context.settings.stallMs) = (ms, stallMs)
         case .received(let message, let node, let link, let header):
             receive(message, from: node, link: link, header)
         case .read(let token, let outcome): finishRead(token, outcome)
@@ -95,6 +96,7 @@ public struct DataPlane: Sendable {
             coordination.noteLinkClosed(to: node)
             blocking.noteLinkClosed(to: node)
             noteLost(on: node)
+        case .acceptedLinkClosed(let link): coordination.dropLocks(through: link, &store, &context)
         case .connectionRefused(let node):
             context.routing.noteRefusal(by: node)
             coordination.wakeRetries(&context)
@@ -181,6 +183,7 @@ public struct DataPlane: Sendable {
         context.pacer.tick(nowNs: nowNs)
         context.work.tick(nowNs: nowNs)
         context.replySources.tick(nowNs: nowNs)
+        context.silentMembers.tick(context.routing, nowNs: nowNs)
         let wasStalled = context.disk.isStalled
         context.watchDisk()
         if wasStalled, !context.disk.isStalled { maintenance.catchUp(&context) }

@@ -29,6 +29,8 @@ public enum ShardEvent: Sendable {
     /// A reading of the node's monotonic clock, received no later than `atNs` by ours.
     case peerClockReceived(NodeNumber, remoteNs: UInt64, atNs: UInt64)
     case linkClosed(NodeNumber)
+    /// A connection that a peer had opened has closed. No message follows from it.
+    case acceptedLinkClosed(LinkID)
     /// The node's address has rejected an attempt to connect.
     case connectionRefused(NodeNumber)
     /// The failure detector's verdict has changed.
@@ -74,7 +76,7 @@ public enum ShardEvent: Sendable {
     indirect case logsFound(LogRecords)
     /// The same for stored intents.
     case intentsFound([IntentRecord])
-    case requestTimeoutChanged(ms: UInt32)
+    case requestTimeoutChanged(ms: UInt32, stallMs: UInt32)
     /// Partitions found unverified at startup.
     case unverifiedFound([PartitionName])
     /// The directory has turned out to be an earlier state of this node, and `Rollback.gaps` is

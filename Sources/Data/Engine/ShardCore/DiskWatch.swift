@@ -5,8 +5,12 @@ internal import MartletEssentials
 /// The node still answers probes then, so it has to tell the others to route around it.
 struct DiskWatch: Sendable {
     private static let stallMsMin: UInt32 = 3000
+    private static let settleNs: UInt64 = 5_000_000_000
     /// A longer time between two ticks was a pause of the process, and not of its disk.
     private static let stepNsMax: UInt64 = 100_000_000
+
+    /// How long a slow step is remembered, and the most that it counts for.
+    private static let (memoryNs, latencyNsMax): (UInt64, UInt64) = (10_000_000_000, 3_000_000_000)
 
     /// The last batch that has to become durable, whatever `wal-sync` says.
     var awaitedSync: UInt64 = 0
@@ -15,6 +19,13 @@ struct DiskWatch: Sendable {
     private var owed = Hold.none
     private var waitedNs: UInt64 = 0
     private var tickNs: UInt64 = 0
+    /// The slowest recent step.
+    private var slowest: (ns: UInt64, atNs: UInt64) = (0, 0)
+
+    /// Whether the stall has lasted long enough for peers that share it to have said so.
+    var isStallSettled: Bool { isStalled && waitedNs >= Self.settleNs }
+
+    fileprivate var latencyNs: UInt64 { min(slowest.ns, Self.latencyNsMax) }
 
     /// Returns whether to request an fsync, so that a missing request does not pass for a stall.
     mutating func tick(
@@ -31,6 +42,9 @@ struct DiskWatch: Sendable {
             waitedNs += min(nowNs - min(nowNs, tickNs), Self.stepNsMax)
         }
         tickNs = nowNs
+        if waitedNs >= slowest.ns || nowNs >= slowest.atNs + Self.memoryNs {
+            slowest = (waitedNs, nowNs)
+        }
         let stallNs = UInt64(max(timeoutMs, Self.stallMsMin)) * 1_000_000
         isStalled = waitedNs >= stallNs
         return owed.isDurable && waitedNs >= stallNs / 2
@@ -38,6 +52,10 @@ struct DiskWatch: Sendable {
 }
 
 extension ShardContext {
+    /// The extra time that a peer gets for an fsync and the one ahead of it, while this node's own
+    /// are slow. If all disks are, no peer is stalled. 0 on a node that does not wait for stalls.
+    var diskAllowanceNs: UInt64 { settings.usualWait.silenceMs > 0 ? 2 * disk.latencyNs : 0 }
+
     mutating func watchDisk() {
         let needsSync = disk.tick(
             batches, syncsAll: settings.acknowledgesDurable, isFull: space.holdsBatches,

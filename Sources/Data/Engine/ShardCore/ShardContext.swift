@@ -29,6 +29,7 @@ struct ShardContext: Sendable {
     var pass: UInt64 = 0
     var space = DiskSpace()
     var disk = DiskWatch()
+    var silentMembers = SilentMembers()
     var fullPeers = FullPeers()
     var feed = FeedInterest.none
     /// See `noteRead`.

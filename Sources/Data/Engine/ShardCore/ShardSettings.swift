@@ -19,6 +19,14 @@ public struct ShardSettings: Sendable {
     public var mode = ConsistencyMode.ordered
     /// The node's request timeout. Locks last and are waited for at least as under it.
     public var requestTimeoutMs: UInt32 = 0
+    /// The node's stall wait: see `Consistency.stallMs`.
+    public var stallMs: UInt32 = 0
+    /// The times of a request that sets none.
+    var usualWait: Consistency {
+        var usual = Consistency(r: 1, w: 1, timeoutMs: requestTimeoutMs)
+        usual.stallMs = stallMs
+        return usual
+    }
     /// The time that a command gets each time it is found waiting for a transaction.
     var extensionMs: UInt32 { max(requestTimeoutMs, 100) }
     /// Bytes of decoded objects held in memory.

@@ -46,11 +46,16 @@ public struct Consistency: Sendable, Equatable {
     private var n: UInt8 = 1
     /// See `Request.countsAsUse`.
     package var leavesUseUnchanged = false
+    /// Whether the timeout was long before anything extended it.
+    private var isLong = false
+    /// The protocol's timers follow from this.
     public var timeoutMs: UInt32
+    /// How much longer the request waits before it fails, to outlast a stall. It delays no timer.
+    public var stallMs: UInt32 = 0
 
     public init(r: Int, w: Int, pr: Int = 0, pw: Int = 0, dw: Int = 0, timeoutMs: UInt32) {
         counts = (Count(r), Count(w), Count(pr), Count(pw), Count(dw))
-        self.timeoutMs = timeoutMs
+        (self.timeoutMs, isLong) = (timeoutMs, timeoutMs > Self.shortTimeoutMsMax)
     }
 
     /// A peer's timeout has the same limit as a client's.
@@ -61,6 +66,32 @@ public struct Consistency: Sendable, Equatable {
         )
         self.n = UInt8(clamping: n)
         timeoutMs = min(peer.timeoutMs, UInt32(ConsistencyOverride.timeoutMsMax))
+    }
+
+    /// The time after which the request fails.
+    @inline(__always) public var waitMs: UInt32 { timeoutMs + stallMs }
+
+    /// For how long the request counts on a replica that has fallen silent. A long timeout stands
+    /// in for the stall wait.
+    @inline(__always) public var silenceMs: UInt32 {
+        stallMs > 0 ? waitMs : isLong ? min(timeoutMs, Self.usualStallMs) : 0
+    }
+
+    /// Outlasts a stall of ten seconds, and the recovery from it.
+    public static let usualStallMs: UInt32 = 15_000
+    /// About the time in which a silent replica becomes unreachable.
+    private static let shortTimeoutMsMax: UInt32 = 5000
+
+    /// Replaces both the timeout and the stall wait.
+    public mutating func setTimeout(ms: UInt32) {
+        (timeoutMs, stallMs, isLong) = (ms, 0, ms > Self.shortTimeoutMsMax)
+    }
+
+    /// Makes `ms` the time that is left to wait. Any excess over `usual.timeoutMs` is stall wait,
+    /// as far as `usual` has one.
+    package mutating func setWait(ms: UInt32, like usual: Consistency) {
+        stallMs = min(usual.stallMs, ms - min(ms, usual.timeoutMs))
+        (timeoutMs, isLong) = (ms - stallMs, usual.isLong)
     }
 
     public var r: Int { counts.r.of(Int(n)) }
@@ -87,8 +118,8 @@ public struct Consistency: Sendable, Equatable {
 
     /// Compares the resolved numbers.
     public static func == (left: Consistency, right: Consistency) -> Bool {
-        (left.r, left.w, left.pr, left.pw, left.dw, left.timeoutMs)
-            == (right.r, right.w, right.pr, right.pw, right.dw, right.timeoutMs)
+        (left.r, left.w, left.pr, left.pw, left.dw, left.waitMs)
+            == (right.r, right.w, right.pr, right.pw, right.dw, right.waitMs)
     }
 
     /// Whether one read can serve requests under both.
@@ -188,9 +219,11 @@ public struct Consistency: Sendable, Equatable {
     /// quorum of one.
     package func bounded(by replicas: Int) -> Consistency {
         func number(_ count: Count) -> Int { min(count.of(replicas), replicas) }
-        return Consistency(
+        var result = Consistency(
             r: max(number(counts.r), min(1, replicas)), w: max(number(counts.w), min(1, replicas)),
             pr: number(counts.pr), pw: number(counts.pw), dw: number(counts.dw),
             timeoutMs: timeoutMs)
+        (result.stallMs, result.isLong) = (stallMs, isLong)
+        return result
     }
 }

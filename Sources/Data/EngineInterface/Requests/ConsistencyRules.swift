@@ -208,7 +208,8 @@ extension Consistency {
     fileprivate func replaced(by wanted: ConsistencyOverride) -> Consistency {
         var result = replaced(by: wanted.quorums)
         result.leavesUseUnchanged = wanted.leavesUseUnchanged
-        if let timeoutMs = wanted.timeoutMs { result.timeoutMs = UInt32(clamping: timeoutMs) }
+        if let timeoutMs = wanted.timeoutMs { result.setTimeout(ms: UInt32(clamping: timeoutMs)) }
+        if wanted.failsFast { result.stallMs = 0 }
         return result
     }
 }

@@ -28,6 +28,7 @@ final class ChangeRead {
     /// Nil until the first round of `$` has ended.
     private var cursor: JournalCursor?
     private var round: JournalRound?
+    private var roundStartNs: UInt64 = 0
     private var pauseMs = ChangeRead.pausesMs.lowerBound
     /// Whether it has found nothing, and blocks.
     private(set) var isWaiting = false
@@ -77,7 +78,7 @@ final class ChangeRead {
             return finish(error)
         }
         guard !request.wantsScopes else { return finish(.array(stream.scopes.map(Self.reply))) }
-        self.round = round
+        (self.round, roundStartNs) = (round, desk.loop.now.monotonicNs)
         let isFiltered = request.match != nil || !session.user.isUnrestricted
         let count = isFiltered ? max(request.count, Self.filteredCountMin) : request.count
         let timeoutMs = UInt64(desk.configuration.requestTimeoutMs)
@@ -143,7 +144,11 @@ final class ChangeRead {
     }
 
     private func retry(without nodes: [NodeNumber]) {
-        guard desk.loop.now.monotonicNs >= answeredNs + Self.retryNs else {
+        let wanted = session.consistency
+        let stallNs =
+            desk.mayHaveStalled(sinceNs: roundStartNs, under: wanted)
+            ? UInt64(desk.rules.resolve(wanted).silenceMs) * 1_000_000 : 0
+        guard desk.loop.now.monotonicNs >= answeredNs + max(Self.retryNs, stallNs) else {
             return beginRound(afterMs: Self.pausesMs.upperBound)
         }
         let names = nodes.map(\.description).joined(separator: ", ")

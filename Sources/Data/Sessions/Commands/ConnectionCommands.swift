@@ -44,6 +44,7 @@ struct ConnectionCommands: CommandHandler {
         }
         let watch = RingWatch(desk.host)
         session.options.ringWatch = watch
+        session.consistency.failsFast = true
         answer(.integer(Int64(clamping: watch.epoch)))
     }
 

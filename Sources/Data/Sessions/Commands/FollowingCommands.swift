@@ -160,4 +160,12 @@ extension ClientSession {
         return spec.flags.contains(.write)
             && ![.dynamoApply, .dynamoCall, .indexCreate, .indexDrop].contains(spec.id)
     }
+
+    /// Whether the command in the parser reads or writes keys, or lists them.
+    var usesData: Bool {
+        guard let spec = CommandUse.all(in: input.parser).last?.spec else { return false }
+        return !spec.keys.isEmpty || spec.group == .search
+            || [.clusterCountKeysInSlot, .clusterGetKeysInSlot].contains(spec.id)
+            || !spec.categories.isDisjoint(with: [.keyspace, .read, .write])
+    }
 }

@@ -175,10 +175,13 @@ struct PubSubCommands: CommandHandler {
             return answer(combine(lists([own])))
         }
         let finish = done ?? { [sequence = deferReply()] in complete(sequence, $0) }
-        desk.askMembers(request.words) { members in
-            let silent = Reply.error(
-                "NOQUORUM", .notDone, "a node has not reported its subscribers")
-            finish(members.isComplete ? combine(lists(members.replies + [own])) : silent)
-        }
+        let silent = Reply.error("NOQUORUM", .notDone, "a node has not reported its subscribers")
+        desk.outlastingStalls(
+            under: consistency,
+            { [desk] done in
+                desk.askMembers(request.words) { members in
+                    done(members.isComplete ? combine(lists(members.replies + [own])) : silent)
+                }
+            }, done: finish)
     }
 }

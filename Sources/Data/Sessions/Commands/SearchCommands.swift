@@ -70,11 +70,19 @@ struct SearchCommands: CommandHandler {
     }
 
     private func search(_ words: [[UInt8]]) throws(CommandFailure) {
-        desk.host.queries.search(try call(words, .indexSearch), done: replyLater())
+        var wanted = consistency
+        // The query's own timeout ends its wait.
+        if words.dropFirst(3).contains(where: { Keyword($0) == "timeout" }) {
+            wanted.failsFast = true
+        }
+        let (call, queries) = (try call(words, .indexSearch), desk.host.queries)
+        desk.outlastingStalls(under: wanted, { queries.search(call, done: $0) }, done: replyLater())
     }
 
     private func describe(_ words: [[UInt8]]) throws(CommandFailure) {
-        desk.host.queries.describe(try call(words, .indexInfo), done: replyLater())
+        let (call, queries) = (try call(words, .indexInfo), desk.host.queries)
+        desk.outlastingStalls(
+            under: consistency, { queries.describe(call, done: $0) }, done: replyLater())
     }
 
     private func call(_ words: [[UInt8]], _ command: CommandID) throws(CommandFailure) -> QueryCall

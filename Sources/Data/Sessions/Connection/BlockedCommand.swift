@@ -24,6 +24,7 @@ final class BlockedCommand {
     private var client: BlockedClient
     private var cancelTimer: (() -> Void)?
     private var cancelPoll: (() -> Void)?
+    private var secondsBegun = 0
 
     init(
         _ wait: BlockingWait, _ progress: PendingReplies.PlanProgress, _ arguments: ArgumentList,
@@ -39,11 +40,12 @@ final class BlockedCommand {
         let loop = session.desk.index
         waiter = RequestNumber(loop: loop, session: session.index, sequence: sequence).rawValue
         keys = wait.keys.map { ObjectKey($0, in: session.options.database) }
-        client = BlockedClient(keyCount: keys.count)
+        client = BlockedClient(keyCount: keys.count, failsFast: session.consistency.failsFast)
     }
 
-    /// Whether it has found its keys empty.
-    var hasWaited: Bool { client.hasWaited }
+    /// Whether it has found its keys empty, or has waited a second for their replicas. A client
+    /// that gives up from then on must be noticed, or its element would be lost.
+    var hasWaited: Bool { client.hasWaited || secondsBegun > 1 }
 
     private var isOver: Bool { session.blocked !== self }
 
@@ -81,7 +83,7 @@ final class BlockedCommand {
     }
 
     func finishAttempt(_ reply: Reply) {
-        let joinsNow = wait.isForStreams && !hasWaited
+        let joinsNow = wait.isForStreams && !client.hasWaited && !reply.isError
         // The first attempt has resolved each `$`.
         if joinsNow { plan = progress.plan }
         // A finished transaction would keep the session alive after its client has gone.
@@ -89,6 +91,12 @@ final class BlockedCommand {
         carryOut(client.finishAttempt(reply))
         if joinsNow, !isOver, let wants = plan.wait?.wants { join(wants) }
         schedulePoll()
+    }
+
+    func secondPassed() {
+        secondsBegun += 1
+        guard !session.desk.pause.isOn, !session.desk.barrier.isClosed else { return }
+        carryOut(client.retry())
     }
 
     private func schedulePoll() {
@@ -120,7 +128,7 @@ final class BlockedCommand {
                 let attempt = plan.attempt(on: indices.map { wait.keys[$0] }, isRetry: isRetry)
                 let isolation = session.plan(attempt, arguments, size: 0)
                 progress.plan = session.isolated(attempt, by: isolation, size: 0)
-                if isRetry { restartAccounting() }
+                if isRetry || secondsBegun > 0 { restartAccounting() }
                 session.advance(progress, sequence, [])
             case .pass(let index): send(.pass, keys[index])
             case .finish(let reply):

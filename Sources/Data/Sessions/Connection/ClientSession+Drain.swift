@@ -3,9 +3,12 @@ internal import MartletRESP
 
 /// Where a client's connection stands while the node drains.
 ///
-/// Commands in flight finish, and so may a `MULTI` that is open. Later commands are refused. The
-/// connection ends once it is quiet, and by a half-close, so that no request is left unanswered in
-/// a socket buffer and no reset destroys replies that the client has not read yet.
+/// Commands in flight finish, and so may a `MULTI` that is open. A client that chooses among nodes
+/// gets a refusal for later commands, and its connection ends once it is quiet. Others would exit
+/// on that error but reconnect after a close: their connection ends between two commands if
+/// possible, and otherwise in place of the refusal.
+///
+/// It ends by a half-close, so that no reset destroys replies that the client has not read yet.
 ///
 /// Time is counted in ticks of the drain, not by the clock: input is read between two ticks, so a
 /// stalled process does not take a connection for quiet.
@@ -66,6 +69,34 @@ extension ClientSession {
         answer(Self.drainRefusal)
     }
 
+    private var choosesAmongNodes: Bool {
+        options.ringWatch != nil || options.slotMap.wasFetched || desk.configuration.isClusterMode
+    }
+
+    /// Ends a plain client's connection that has nothing in flight. A pool then finds it closed
+    /// before the next command, and opens another. One that is being set up may yet say what it is.
+    @inline(never)
+    func closeIfBetweenCommands() {
+        guard state.isReady, pending.isEmpty, input.unparsedBytes == 0, !choosesAmongNodes,
+            transaction.queued == nil, transaction.execution == nil, let last = info.lastCommand,
+            !Self.servedWhileDraining.contains(last)
+        else { return }
+        closeWhenAnswered(.draining)
+    }
+
+    /// Ends the connection in place of an error that the drain causes, unless the client can act on
+    /// that. Commands in flight may miss their quorum because the peers are stopping too.
+    @inline(never)
+    func closeIfCausedByDrain(_ error: Reply) {
+        let isCaused =
+            error == Self.drainRefusal
+            || desk.isDraining && ["NOQUORUM", "TRYAGAIN"].contains(error.errorLine?.code)
+        guard isCaused, !choosesAmongNodes else { return }
+        // The client would take a later reply for that of the refused command.
+        options.replyMode = .off
+        transition(.closeRequested(.draining))
+    }
+
     /// Pushes `["draining"]` to a client that has said `RINGWATCH`, behind the reply to the last
     /// command that is executed. The client can send all later ones elsewhere at once.
     private func announceDrain() {
@@ -98,9 +129,8 @@ extension ClientSession {
         // While reading is paused, commands are waiting for their refusal.
         guard isDue, !stream.isReadingPaused else { return .open }
         announceDrain()
-        transition(.closeRequested(.normal))
-        flush()
-        stream.closeWhenHeard(bytesMax: .max)
+        transition(.closeRequested(.draining))
+        finish()
         return .open
     }
 }
@@ -121,7 +151,10 @@ extension ClientDesk {
     public func beginDrain() {
         isDraining = true
         pause.end()
-        for session in sessions.all { session.blocked?.stop(with: ClientSession.drainRefusal) }
+        for session in sessions.all {
+            session.blocked?.stop(with: ClientSession.drainRefusal)
+            session.closeIfBetweenCommands()
+        }
     }
 
     public func drainTicked() -> DrainRemainder {

@@ -38,6 +38,8 @@ extension ClientSession {
         flush()
         if case .closing(.protocolError) = state {
             stream.closeWhenHeard(bytesMax: input.parser.limits.commandSizeMax)
+        } else if case .closing(.draining) = state {
+            stream.closeWhenHeard(bytesMax: .max)
         } else {
             stream.closeWhenDrained()
         }
@@ -95,6 +97,7 @@ extension ClientSession {
             closeWhenAnswered()
         }
         tellOfRing()
+        blocked?.secondPassed()
         if !streaming.isEmpty { maintainStreaming() }
         if quietSeconds > 0 { releaseSpareCapacity() }
         if hasStoppedReading { return abortForUnreadReplies() }

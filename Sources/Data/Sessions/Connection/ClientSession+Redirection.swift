@@ -90,7 +90,10 @@ extension ClientSession {
         case .refused: return true
         case .served, .servedAtOwnQuorum: return false
         // Subscribers and blocked clients get no error. One that comes back has no other node.
-        case .none: return info.connectedNs < confirmedNs
+        // A command that waits for the cut to end decides by its outcome.
+        case .none:
+            return info.connectedNs < confirmedNs
+                && (pending.isEmpty || blocked != nil || changeRead != nil)
         }
     }
 

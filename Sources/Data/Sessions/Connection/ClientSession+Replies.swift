@@ -87,11 +87,18 @@ extension ClientSession {
     }
 
     private func write(_ reply: Reply, ns: UInt64) {
+        if reply.isError { closeIfCausedByDrain(reply) }
         guard transaction.execution == nil else {
             transaction.execution?.noteReply(reply, ns: ns)
             return markDirty()
         }
-        if case .error(let text) = reply { desk.statistics.noteError(text) }
+        var reply = reply
+        if case .error(let text) = reply {
+            desk.statistics.noteError(text)
+            if reply == TransactionStep.diskFull, let line = reply.errorLine {
+                reply = .error(line.code, line.outcome, line.message + desk.node.spaceFigures)
+            }
+        }
         switch options.replyMode {
         case _ where streaming.isInsideReply: endStreamedReply()
         case .off, .skipThis: break

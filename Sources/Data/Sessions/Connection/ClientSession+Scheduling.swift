@@ -90,5 +90,6 @@ extension ClientSession {
             case .pipelineFull, .barrier, .clientPause, .yielded, .storageBacklog: break
             }
         }
+        if desk.isDraining { closeIfBetweenCommands() }
     }
 }

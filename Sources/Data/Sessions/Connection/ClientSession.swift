@@ -210,6 +210,7 @@ public final class ClientSession {
         if desk.isFollowing, let command, isRefusedWhileFollowing {
             return reject(command, FollowingSpecs.readOnly)
         }
+        if let refusal = desk.dataRefusal, let command, usesData { return reject(command, refusal) }
         if desk.isDraining, drainRefuses(command) { return refuseForDrain() }
         if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
             return

@@ -37,6 +37,8 @@ enum SessionState {
         case normal
         /// The client may still be sending. Its input is discarded until it has read the error.
         case protocolError
+        /// The same until it has read the last reply, however much it sends.
+        case draining
     }
 
     enum Event {

@@ -19,6 +19,8 @@ public protocol ClientHost: AnyObject {
     /// Why this node's clock is not trusted; nil if it is.
     var clockDefect: String? { get }
     func canReach(_ node: NodeNumber) -> Bool
+    /// Whether a member is unreachable without refusing connections, and has been for under `ms`.
+    func hasSilentMember(forMs ms: UInt32) -> Bool
     func fitness(of node: NodeNumber) -> Fitness
     /// False while writes pile up for a slow disk. The host then calls `ClientDesk.resumeHeld`.
     func letsClientGoOn() -> Bool

@@ -11,6 +11,9 @@ public protocol ClientServices: AnyObject, Sendable {
     /// The setting `notify-keyspace-events`, which a loop's copy may not have yet.
     var keyEventClasses: KeyEventClasses { get }
 
+    /// What is added to the error for a full disk, to say where writes stop.
+    var spaceFigures: String { get }
+
     /// Runs `work` in a later pass of the loop with that number.
     func onDesk(_ loop: Int, _ work: @escaping @Sendable (ClientDesk) -> Void)
     /// Frees a value of many parts off the loops.

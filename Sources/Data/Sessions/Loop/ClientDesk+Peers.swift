@@ -15,6 +15,38 @@ public struct MemberReplies {
 
 /// Requests between nodes that are not about one key.
 extension ClientDesk {
+    /// The time between the attempts of a command that waits for a stall to end.
+    static let stallPauseMs: UInt64 = 100
+    private static let slowFailureNs: UInt64 = 250_000_000
+
+    /// Whether a command that has missed its quorum may get it once a stall has ended.
+    func awaitsSilentMember(under wanted: ConsistencyOverride) -> Bool {
+        host.hasSilentMember(forMs: rules.resolve(wanted).silenceMs)
+    }
+
+    /// Repeats a read of several members while a stall makes it miss its quorum.
+    func outlastingStalls(
+        under wanted: ConsistencyOverride, _ read: @escaping (@escaping (Reply) -> Void) -> Void,
+        done: @escaping (Reply) -> Void
+    ) {
+        let endNs = loop.now.monotonicNs + UInt64(rules.resolve(wanted).silenceMs) * 1_000_000
+        func attempt() {
+            let startNs = loop.now.monotonicNs
+            read { [self] reply in
+                guard reply.errorLine?.code == "NOQUORUM", loop.now.monotonicNs < endNs,
+                    mayHaveStalled(sinceNs: startNs, under: wanted)
+                else { return done(reply) }
+                loop.after(ms: Self.stallPauseMs, attempt)
+            }
+        }
+        attempt()
+    }
+
+    /// Whether a stall may have failed a request. A refused connection fails it at once.
+    func mayHaveStalled(sinceNs: UInt64, under wanted: ConsistencyOverride) -> Bool {
+        loop.now.monotonicNs >= sinceNs + Self.slowFailureNs || awaitsSilentMember(under: wanted)
+    }
+
     /// Serves another node's request.
     public func serve(_ words: [[UInt8]], from node: NodeNumber, done: @escaping (Reply) -> Void) {
         if host.queries.serve(words, done: done) { return }

@@ -4,7 +4,7 @@ public import MartletEngineInterface
 public import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
-internal import MartletRESP
+public import MartletRESP
 public import MartletScriptInterface
 
 /// The clients of one loop, and what they share there. Confined to its loop.
@@ -90,6 +90,8 @@ public final class ClientDesk {
     public private(set) lazy var scripts = ScriptDesk(self)
     /// The node is shutting down: see `SessionDrain`.
     public internal(set) var isDraining = false
+    /// The reply to commands that use data; nil unless the node must not serve any.
+    public var dataRefusal: Reply?
     /// Nil while the node reaches enough members.
     var cut: NetworkCut?
     private var lastSlotMap: SlotMap?

@@ -67,7 +67,7 @@ public final class KeyReader {
             host.canReach($0)
         }
         round.askLast { slowUntilNs[$0] ?? 0 > desk.loop.now.monotonicNs }
-        let retry = retry ?? makeRetry()
+        let retry = retry ?? makeRetry(caller.consistency)
         ScanTask(round, caller, desk) { [weak self] answer in
             guard let self, case .failed(let reply) = answer else { return done(answer) }
             let isRepeated = repeats(retry, after: reply) { [weak self] in
@@ -81,10 +81,11 @@ public final class KeyReader {
         slowUntilNs[node] = desk.loop.now.monotonicNs + Self.avoidanceNs
     }
 
-    private func makeRetry() -> ScanRetry {
+    private func makeRetry(_ wanted: ConsistencyOverride = .init()) -> ScanRetry {
         ScanRetry(
             epoch: host.topology.epoch,
-            timeoutMs: UInt32(clamping: desk.configuration.requestTimeoutMs), now: desk.loop.now)
+            timeoutMs: UInt32(clamping: desk.configuration.requestTimeoutMs),
+            silenceMs: desk.rules.resolve(wanted).silenceMs, now: desk.loop.now)
     }
 
     /// Schedules another attempt, if `retry` calls for one.
@@ -92,9 +93,15 @@ public final class KeyReader {
         _ retry: ScanRetry, after reply: Reply, attempt: @escaping (ScanRetry) -> Void
     ) -> Bool {
         var retry = retry
-        guard retry.repeats(after: reply, epoch: host.topology.epoch, now: desk.loop.now) else {
-            return false
-        }
+        let now = desk.loop.now
+        let isStalled =
+            host.hasSilentMember(forMs: retry.silenceMs)
+            || host.topology.members.contains {
+                host.canReach($0.number) && slowUntilNs[$0.number] ?? 0 > now.monotonicNs
+            }
+        guard
+            retry.repeats(after: reply, epoch: host.topology.epoch, isStalled: isStalled, now: now)
+        else { return false }
         desk.loop.after(ms: ScanRetry.pauseMs) { [retry] in attempt(retry) }
         return true
     }

@@ -55,6 +55,8 @@ struct ClientSlotMap {
     private var scanned: [ClosedRange<Position>] = []
     /// Whether it has fetched the slot map, or the command table by which clients route keys.
     var isRouting = false
+    /// Whether it has fetched the slot map. Other clients fetch the command table too.
+    private(set) var wasFetched = false
 
     /// - Parameter map: nil outside cluster mode.
     init(_ map: SlotMap?) {
@@ -64,7 +66,7 @@ struct ClientSlotMap {
 
     mutating func noteFetched(_ map: SlotMap?) {
         masters = map?.masters
-        isRouting = true
+        (isRouting, wasFetched) = (true, true)
     }
 
     /// Whether the client has to be told to fetch the map: true once for each change that adds a

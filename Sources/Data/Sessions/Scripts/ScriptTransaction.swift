@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletRESP
 
@@ -16,6 +17,8 @@ final class ScriptTransaction {
 
     /// Lua states up to this size are bounded by their number, and not charged to their clients.
     private static let freeBytes = 256 << 10
+    /// A wait for replicas that lasts this long is a stall.
+    private static let stallNsMin: UInt64 = 1_000_000_000
     static let clientGone = Reply.error("ERR the client has disconnected")
 
     let session: ClientSession
@@ -39,6 +42,9 @@ final class ScriptTransaction {
     /// there.
     private(set) var hasWaited = false
     private var extensionNs: UInt64 = 0
+    /// Set while it waits for replicas.
+    private var awaitingSinceNs: UInt64?
+    private var pastStallsNs: UInt64 = 0
     private var chargedBytes = 0
     /// Whether the next `.later` waits for `wake` instead of the next pass, and how it resumes.
     private var isSuspended = false
@@ -93,14 +99,18 @@ final class ScriptTransaction {
     {
         let nowNs = session.desk.loop.readMonotonicNs()
         startedNs = startedNs ?? nowNs
+        (pastStallsNs, awaitingSinceNs) = (stalledNs(nowNs: nowNs), nil)
         checkLimits(nowNs: nowNs)
         let current = execution ?? ScriptExecution(call, program, in: self)
         execution = current
         let step = abortReply.map { .aborted($0) } ?? current.advance(replies, nowNs: nowNs)
         switch step {
-        case .requests, .later, .compute: return step
+        case .later, .compute: return step
+        case .requests:
+            awaitingSinceNs = nowNs
+            return step
         case .aborted: scripts.abortCount += 1
-        case .finished: break
+        case .finished: awaitingSinceNs = nowNs
         }
         dropRun()
         return step
@@ -114,7 +124,7 @@ final class ScriptTransaction {
     func reset() {
         dropRun()
         (startedNs, messages, messagesSize, result, hasEffects) = (nil, [], 0, nil, false)
-        extensionNs = 0
+        (extensionNs, pastStallsNs, awaitingSinceNs) = (0, 0, nil)
         chargeMemory()
     }
 
@@ -142,11 +152,19 @@ final class ScriptTransaction {
         wake()
     }
 
+    /// The time that stalls add to the limit: at most the wait of one command.
+    private func stalledNs(nowNs: UInt64) -> UInt64 {
+        guard let awaitingSinceNs, nowNs >= awaitingSinceNs + Self.stallNsMin else {
+            return pastStallsNs
+        }
+        let nsMax = UInt64(session.desk.rules.resolve(session.consistency).silenceMs) * 1_000_000
+        return min(nsMax, pastStallsNs + nowNs - awaitingSinceNs)
+    }
+
     func checkLimits(nowNs: UInt64) {
         guard !session.state.isGone else { return abort(Self.clientGone) }
-        guard let startedNs, nowNs > startedNs + UInt64(limitMs) * 1_000_000 + extensionNs else {
-            return
-        }
+        let allowedNs = UInt64(limitMs) * 1_000_000 + extensionNs + stalledNs(nowNs: nowNs)
+        guard let startedNs, nowNs > startedNs + allowedNs else { return }
         guard !isInLine else {
             return abort(.error("OVERLOADED", .notDone, "too many scripts are running"))
         }

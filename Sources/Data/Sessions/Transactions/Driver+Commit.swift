@@ -225,6 +225,8 @@ extension Driver {
             let (rest, retries) = (failed.map(\.key), failed.count < keys.count ? 1 : retries + 1)
             if retries <= Self.overloadRetriesMax,
                 failed.contains(where: { $1.cause == .overloaded })
+                    || first.cause == .noQuorum && first.isNotDone
+                        && desk.awaitsSilentMember(under: sender.consistency)
             {
                 return desk.loop.after(ms: Self.overloadPauseMs) {
                     self.write(rest, hasDecision: hasDecision, retries: retries)

@@ -31,6 +31,7 @@ final class Driver {
     var isCommitting = false
     /// Set while it waits for a lock.
     var waitingSinceNs: UInt64?
+    private let createdNs: UInt64
     /// How long a key stays locked if the driver never says anything again.
     let leaseMs: UInt32
     private(set) var sender: RequestBatches.Sender
@@ -61,7 +62,7 @@ final class Driver {
         (self.group, self.desk, id) = (group, desk, desk.janitor.nextID())
         sender = RequestBatches.Sender(session: first.session.index, consistency: first.consistency)
         loggedKey = desk.planner.firstLinearizable(of: first.keys)
-        isLocal = first.isLocal
+        (isLocal, createdNs) = (first.isLocal, desk.loop.now.monotonicNs)
         let timeoutMs = max(first.consistency.timeoutMs ?? 0, desk.configuration.requestTimeoutMs)
         // Without renewals, a millisecond for the steps on each key.
         let stepsMs = desk.featureLevel >= .intents ? 0 : first.keys.count
@@ -91,12 +92,9 @@ final class Driver {
 
     /// One step may move all of a large transaction's data, and hold its loops meanwhile.
     private func extendTimeouts() {
-        let usualMs = desk.configuration.requestTimeoutMs
-        let timeoutMs = group.first.consistency.timeoutMs ?? usualMs
         guard id.usesIntents,
-            timeoutMs + allowanceMs > (sender.consistency.timeoutMs ?? usualMs) + usualMs / 2
+            allowanceMs > Int(sender.allowanceMs) + desk.configuration.requestTimeoutMs / 2
         else { return }
-        sender.consistency.timeoutMs = timeoutMs + allowanceMs
         sender.allowanceMs = UInt32(clamping: allowanceMs)
         renewLease()
     }
@@ -234,8 +232,18 @@ final class Driver {
         case .busy, .lost, .needsLog, .needsGlobalDecision, .tooLarge, .noQuorum, .overloaded,
             .diskFull, .other:
             guard group.first.failures > Transaction.failuresMax else { return restart() }
-            end(failure.clientError(.notDone))
+            guard outlastsStall(after: failure) else { return end(failure.clientError(.notDone)) }
+            releaseAll { self.desk.loop.after(ms: ClientDesk.stallPauseMs, self.restart) }
         }
+    }
+
+    /// Whether a stall may have caused the failure, and the client still waits for its end.
+    private func outlastsStall(after failure: StepFailure) -> Bool {
+        let wanted = group.first.consistency
+        let silenceNs = UInt64(desk.rules.resolve(wanted).silenceMs) * 1_000_000
+        return desk.loop.now.monotonicNs < createdNs + silenceNs
+            && (failure.cause == .lost
+                || failure.cause == .noQuorum && desk.awaitsSilentMember(under: wanted))
     }
 
     func exceed(_ error: Reply) {

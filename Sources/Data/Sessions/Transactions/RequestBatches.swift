@@ -104,6 +104,7 @@ final class RequestBatches {
                 origin: .client(number.rawValue), key: item.key, operation: item.operation,
                 consistency: common ?? desk.rules.resolve(wanted, for: item.key.bytes))
             request.allowanceMs = batch.sender.allowanceMs
+            request.consistency.timeoutMs += batch.sender.allowanceMs
             host.submit(request)
         }
         guard batch.sentCount == batch.items.count else { return unsent.append(batch) }

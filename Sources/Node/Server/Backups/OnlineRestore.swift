@@ -42,6 +42,7 @@ final class OnlineRestore {
 
     func run() throws(StorageError) {
         try task.requireLevel(for: "a restore into a running cluster")
+        if let doubt = task.services.founding.doubt { throw .refused(reason: doubt) }
         let catalog = try MemberFolder.catalog(in: task.store)
         let choice: BackupChoice
         do throws(BackupRefusal) {

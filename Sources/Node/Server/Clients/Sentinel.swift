@@ -42,10 +42,14 @@ final class Sentinel: Sendable {
     }
 
     /// Called on every loop.
-    func secondPassed(_ desk: ClientDesk, _ node: NodeServices, isFirstLoop: Bool) {
+    ///
+    /// - Parameter isPaused: whether an unreachable member is stalled, and so serves no client.
+    func secondPassed(
+        _ desk: ClientDesk, _ node: NodeServices, isFirstLoop: Bool, isPaused: (NodeNumber) -> Bool
+    ) {
         let master = master(desk)
         // If a majority lacks the quorum too, as with `w all`, clients have no better node.
-        let hasToLeave = master.isCutOff && !master.reachesMajority
+        let hasToLeave = master.isCutOff && !master.reachesMajority(counting: isPaused)
         desk.noteCut(reachableCount: hasToLeave ? master.reachableCount : nil)
         guard isFirstLoop else { return }
         update(desk, node)

@@ -49,7 +49,11 @@ struct SentinelMaster {
         members.count { $0.number == desk.host.number || desk.host.canReach($0.number) }
     }
 
-    var reachesMajority: Bool { 2 * reachableCount > members.count }
+    /// - Parameter isCounted: for a member that cannot be reached.
+    func reachesMajority(counting isCounted: (NodeNumber) -> Bool) -> Bool {
+        let others = members.count { !desk.host.canReach($0.number) && isCounted($0.number) }
+        return 2 * (reachableCount + others) > members.count
+    }
 
     /// How many members a request with the default quorums needs.
     var quorum: Int {

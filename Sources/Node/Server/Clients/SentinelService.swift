@@ -20,7 +20,9 @@ struct SentinelService {
         let number = choice.current
         guard let master = view.nodes.first(where: { $0.number == number }) else { return nil }
         (self.master, self.view, gossip) = (master, view, node.sentinel.gossip)
-        (isCutOff, reachableCount, quorum) = (choice.isCutOff, choice.reachableCount, choice.quorum)
+        // A provisional cluster may be the wrong one, so clients should ask another node.
+        isCutOff = choice.isCutOff || desk.dataRefusal != nil
+        (reachableCount, quorum) = (choice.reachableCount, choice.quorum)
         name = node.configuration.current.sentinelName
     }
 

@@ -52,6 +52,7 @@ protocol ControlServices: AnyObject, Sendable {
     var directoryLevelAtStart: FeatureLevel { get }
     var addresses: PeerAddresses { get }
     var reachability: Reachability { get }
+    var founding: Founding { get }
     var clock: SharedClock { get }
     var workers: WorkerPool { get }
     var backgroundWorkers: WorkerPool { get }

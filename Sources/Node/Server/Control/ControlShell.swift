@@ -200,11 +200,13 @@ final class ControlShell {
     /// Answers `JoinClient.Wish.witness`.
     private func answerAsWitness(_ link: LinkID) {
         let own = services.moveObstacles(host.topology, as: host.number)
-        guard own.contains(where: { $0.cause == .unverified }) else {
+        let isProvisional = services.founding.doubt != nil
+        guard isProvisional || own.contains(where: { $0.cause == .unverified }) else {
             return apply(.joinRequested(.fetch, link: link))
         }
+        let reason = isProvisional ? FoundingCheck.refusal : "node \(host.number) is unverified"
         let refusal = ControlMessage.refused(
-            ProposalID(rawValue: 0), reason: "node \(host.number) is unverified", isFinal: false)
+            ProposalID(rawValue: 0), reason: reason, isFinal: false)
         services.answer(link, control: refusal.encoded())
     }
 

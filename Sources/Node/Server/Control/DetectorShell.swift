@@ -104,8 +104,8 @@ final class DetectorShell {
             let bytes = ControlMessage.detector(message).encoded()
             services.answer(link, control: bytes)
         case .judge(let node, let liveness):
-            services.tellShards(.peerJudged(node, liveness))
             services.reachability.judge(node, liveness)
+            services.tellShards(.peerJudged(node, liveness))
             log(node, liveness)
             host.noteReachability()
         case .viewed(let number, let node, let rumours):

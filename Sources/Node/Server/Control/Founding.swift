@@ -12,7 +12,8 @@ internal import Synchronization
 /// A directory without a cluster is no proof that there never was one: it may have been lost. The
 /// members of the one that it belonged to go on dialling this address, so who founds a cluster
 /// waits a moment for them before it serves; and whenever they are heard, while nobody has joined,
-/// the node gives the founding up, and stays so over restarts. Any thread.
+/// the node gives the founding up, and stays so over restarts. A cluster that may have missed such
+/// members stays provisional for longer: see `FoundingCheck`. Any thread.
 final class Founding: Sendable {
     /// Members dial one that is away once a second.
     static let patienceMs: UInt64 = 1200
@@ -24,6 +25,7 @@ final class Founding: Sendable {
     }
 
     private let state: Mutex<State>
+    private let provisionalReason = Mutex<String?>(nil)
     /// An operator has said that this node founds a cluster, whoever is heard.
     private let isAsked: Bool
 
@@ -45,6 +47,12 @@ final class Founding: Sendable {
         }
     }
 
+    /// Why the cluster is provisional, so that nodes may join it but no key is served; nil if not.
+    var doubt: String? {
+        get { provisionalReason.withLock { $0 } }
+        set { provisionalReason.withLock { $0 = newValue } }
+    }
+
     var isGivenUp: Bool {
         state.withLock { if case .isGivenUp = $0 { true } else { false } }
     }
@@ -60,9 +68,10 @@ final class Founding: Sendable {
     /// Returns the reason if that is new.
     func giveUp(for cluster: UniqueID, heard address: String? = nil) -> String? {
         guard !isAsked else { return nil }
+        let evidence = doubt == nil ? "lists this address as a member's" : "exists already"
         let source = address.map { " (heard from \($0))" } ?? ""
         let reason =
-            "cluster \(cluster) lists this address as a member's\(source): this node's data "
+            "cluster \(cluster) \(evidence)\(source): this node's data "
             + "directory was lost, or the address was reused. The node serves no requests. "
             + "To rejoin as that member, start it with an empty data-dir, 'join' and 'recover "
             + "yes'; to run a separate cluster anyway, start it once with 'found yes'"

@@ -210,6 +210,20 @@ struct NodeFacts: Sendable {
         try write(batch)
     }
 
+    func provisionalRole() throws(StorageError) -> FoundingCheck.Role? {
+        try decode(NodeFactKey.provisional) { reader throws(DecodingError) in
+            FoundingCheck.Role(rawValue: try reader.readBigEndian()) ?? .founder
+        }
+    }
+
+    func store(provisionalRole role: FoundingCheck.Role?) throws(StorageError) {
+        guard try role != provisionalRole() else { return }
+        if let role { return try put(NodeFactKey.provisional, role.rawValue) }
+        var batch = WriteBatch()
+        batch.delete(NodeFactKey.provisional, in: .meta)
+        try write(batch)
+    }
+
     func foreignCluster() throws(StorageError) -> UniqueID? {
         try decode(NodeFactKey.foreignCluster) { reader throws(DecodingError) in
             try UniqueID(from: &reader)

@@ -26,6 +26,7 @@ final class Reachability: Sendable {
         var connected: [NodeNumber]
         var isDiskStalled = false
         var catchUp = CatchUpStatus()
+        var bestPeerRank: ServingRank?
     }
 
     struct State: Sendable {
@@ -90,7 +91,7 @@ final class Reachability: Sendable {
 
     var current: State {
         var current = state.withLock { $0 }
-        current.obstacle = founding?.obstacle
+        current.obstacle = founding?.obstacle ?? founding?.doubt
         return current
     }
 

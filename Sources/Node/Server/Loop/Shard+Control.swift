@@ -18,7 +18,8 @@ extension Shard: ControlHost {
         let report = Reachability.Loop(
             heardNs: now.monotonicNs,
             uninformedNs: dataPlane.isEpochConfirmed(now: now) ? nil : now.monotonicNs,
-            connected: connected, isDiskStalled: dataPlane.isDiskStalled, catchUp: publishCatchUp())
+            connected: connected, isDiskStalled: dataPlane.isDiskStalled, catchUp: publishCatchUp(),
+            bestPeerRank: index == 0 ? bestPeerRank() : nil)
         let change = services.reachability.note(index, report, topology)
         for node in change.found {
             guard let member = topology.member(node) else { continue }

@@ -180,7 +180,14 @@ extension Shard: PeerHost {
         services.log.info("a member is shutting down", ["node": .integer(Int(node.rawValue))])
     }
 
-    func forget(_ link: LinkID) { peers.forget(link) }
+    func forget(_ link: LinkID) {
+        guard peers.forget(link) else { return }
+        // Behind the requests that it has brought.
+        for shard in 0..<services.shardCount where shard != index {
+            mail.send(.call { $0.shard?.enqueue(.acceptedLinkClosed(link)) }, to: shard)
+        }
+        enqueue(.acceptedLinkClosed(link))
+    }
 
     func hearClock(of node: NodeNumber, remoteNs: UInt64, atNs: UInt64) {
         enqueue(.peerClockReceived(node, remoteNs: remoteNs, atNs: atNs))

@@ -150,7 +150,10 @@ final class Shard {
             .collectionLimitChanged(
                 sizeMax: configuration.collectionBytesMax, replySizeMax: configuration.replyBytesMax
             ))
-        apply(.requestTimeoutChanged(ms: UInt32(clamping: configuration.requestTimeoutMs)))
+        apply(
+            .requestTimeoutChanged(
+                ms: UInt32(clamping: configuration.requestTimeoutMs),
+                stallMs: UInt32(clamping: configuration.stallMs)))
         apply(.journalLimitChanged(bytesMax: configuration.journalBytesMax / services.shardCount))
         control?.configure(configuration)
         apply(
@@ -224,6 +227,10 @@ final class Shard {
     }
 
     func canReach(_ node: NodeNumber) -> Bool { dataPlane.readCanReach(node) }
+
+    func hasSilentMember(forMs ms: UInt32) -> Bool { dataPlane.readHasSilentMember(forMs: ms) }
+
+    func isCatchingUp(_ node: NodeNumber) -> Bool { dataPlane.readIsCatchingUp(node) }
 
     func fitness(of node: NodeNumber) -> Fitness { dataPlane.readFitness(of: node) }
 
@@ -682,7 +689,8 @@ final class Shard {
 
     /// No client waits longer for the disk than it would for replicas.
     private func giveUpHeldReplies() {
-        let (timeoutMs, nowNs) = (configuration.requestTimeoutMs, loop.now.monotonicNs)
+        let timeoutMs = configuration.requestTimeoutMs + configuration.stallMs
+        let nowNs = loop.now.monotonicNs
         guard let sinceNs = patience.overdueNs(timeoutMs: timeoutMs, nowNs: nowNs) else { return }
         let numbers = pass.expireReplies(since: sinceNs)
         guard !numbers.isEmpty else { return }
@@ -720,7 +728,8 @@ final class Shard {
     private func secondPassed() {
         clients.secondPassed()
         if index == 0 { services.access.audit.tick() }
-        services.sentinel.secondPassed(clients, services, isFirstLoop: index == 0)
+        services.sentinel.secondPassed(
+            clients, services, isFirstLoop: index == 0, isPaused: peers.isPaused)
         peers.secondPassed()
         hotKeys.secondPassed()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)

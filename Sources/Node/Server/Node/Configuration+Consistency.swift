@@ -6,13 +6,17 @@ internal import MartletPlacement
 internal import MartletSettings
 
 extension Configuration {
+    /// `stall-wait-ms`, with `auto` resolved.
+    var stallMs: Int { stallWaitMs ?? (hasChosenTimeout ? 0 : Int(Consistency.usualStallMs)) }
+
     /// What requests run under in a cluster with `n` replicas where nobody says anything else.
     func consistency(n: Int) -> Consistency {
         var words = Quorums()
         (words.r, words.w) = (r == .default ? .quorum : r, w == .default ? .quorum : w)
         let timeoutMs = UInt32(clamping: requestTimeoutMs)
-        return Consistency(r: 0, w: 0, pr: pr, pw: pw, dw: dw, timeoutMs: timeoutMs)
-            .replaced(by: words).among(n)
+        var usual = Consistency(r: 0, w: 0, pr: pr, pw: pw, dw: dw, timeoutMs: timeoutMs)
+        usual.stallMs = UInt32(clamping: stallMs)
+        return usual.replaced(by: words).among(n)
     }
 
     /// Those of keys whose keyspace sets none.

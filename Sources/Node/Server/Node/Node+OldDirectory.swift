@@ -32,8 +32,7 @@ extension Node {
         let addresses = ([own.peerAddress] + others).prefix(probesMax)
         let wish = JoinClient.Wish.probe(
             cluster: topology.clusterID, own.number, life: past.life, previous: past.previousLife)
-        let secret = Array(configuration.clusterSecret.revealed.utf8)
-        let credentials = JoinClient.Credentials(description: description, secret: secret, tls: tls)
+        let credentials = JoinClient.Credentials(description, configuration, tls)
         let loop: EventLoop
         do {
             loop = try EventLoop(name: "probing")

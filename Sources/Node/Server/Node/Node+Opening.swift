@@ -102,7 +102,7 @@ extension Node {
         if let defect = description.defect { throw StartFailure(defect) }
         try refuseOrphanedData(facts, configuration)
         let seeds = try JoinList(configuration, sockets)
-        var joined: Topology?
+        var (joined, provisionalRole) = (Topology?.none, FoundingCheck.Role?.none)
         if !seeds.isFounder {
             // A directory that existed may be a volume whose content was lost.
             let rule: Joining.FoundingRule =
@@ -113,8 +113,11 @@ extension Node {
                 description: description, life: past.life, log: log
             ) { admin.note(.waitingToJoin(reason: $0)) }
             switch try admittance.run(founding: rule) {
-            case .noCluster: break
-            case .joined(let topology): joined = topology
+            case .noCluster: provisionalRole = rule == .ifNoMemberRuns ? .founder : nil
+            case .joined(let topology):
+                joined = topology
+                // Members at a lower level may not know the question.
+                if topology.featureLevel >= .topologySections { provisionalRole = .joiner }
             case .recognized(let member, let topology):
                 return (topology, try resume(as: member, topology, &past, facts, log))
             }
@@ -131,6 +134,7 @@ extension Node {
                 agreedOn: topology, voters: topology.members.map(\.number))
         }
         do throws(StorageError) {
+            try facts.store(provisionalRole: provisionalRole)
             try facts.begin(topology, consensus)
         } catch {
             throw StartFailure(error.description)

@@ -102,10 +102,12 @@ public final class Node {
         admin.note(.startingShards)
         do throws(StartFailure) {
             try startShards(past, grown: grown)
+            try checkFounding(description)
             try startPeers()
             try found(past)
             guard !Lifecycle.shared.isStopRequested else { throw .interruption }
             Self.awaitListening(services)
+            FoundingCheck.awaitUsualAnswers(services)
             try startClients()
         } catch {
             stop()
@@ -303,6 +305,20 @@ public final class Node {
         }
     }
 
+    private func checkFounding(_ description: MemberDescription) throws(StartFailure) {
+        let role: FoundingCheck.Role?
+        do throws(StorageError) {
+            if configuration.isFounding { try facts.store(provisionalRole: nil) }
+            role = try facts.provisionalRole()
+        } catch {
+            throw StartFailure(error.description)
+        }
+        guard let role else { return }
+        FoundingCheck.start(
+            as: role, try JoinList(configuration, sockets).members,
+            .init(description, configuration, sockets.tls), services)
+    }
+
     /// Listens for members of another cluster before a new one serves.
     private func found(_ past: DirectoryHistory) throws(StartFailure) {
         let founding = services.founding
@@ -311,7 +327,9 @@ public final class Node {
                 try facts.endFounding()
                 return try facts.store(foreignCluster: nil)
             }
-            if let cluster = past.foreignCluster, topology.members.count == 1 {
+            if let cluster = past.foreignCluster,
+                topology.members.count == 1 || founding.doubt != nil
+            {
                 if let reason = founding.giveUp(for: cluster) { services.suspend(reason) }
                 return
             }

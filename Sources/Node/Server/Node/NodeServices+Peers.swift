@@ -13,16 +13,20 @@ extension NodeServices: PeerServices {
 
     func heardOf(_ hello: PeerHandshake.Hello, at address: SocketAddress, _ topology: Topology) {
         guard hello.listedID != UniqueID(high: 0, low: 0), hello.listedID != nodeID,
-            topology.members.count == 1,
-            let reason = founding.giveUp(for: hello.clusterID, heard: address.description)
+            topology.members.count == 1 || founding.doubt != nil
         else { return }
+        giveUpFounding(for: hello.clusterID, heard: address)
+    }
+
+    func giveUpFounding(for cluster: UniqueID, heard address: SocketAddress) {
+        guard let reason = founding.giveUp(for: cluster, heard: address.description) else { return }
         log.error("cluster bootstrap abandoned", ["reason": .text(reason)])
         suspend(reason)
         let facts = NodeFacts(storage: storage)
         let fail = fail
         _ = workers.submit {
             do throws(StorageError) {
-                try facts.store(foreignCluster: hello.clusterID)
+                try facts.store(foreignCluster: cluster)
             } catch {
                 fail("failed to record that another cluster lists this address: \(error)")
             }
@@ -122,6 +126,8 @@ extension NodeServices: PeerServices {
                 shard.peers.adopt(connection, shard, self)
             })
     }
+
+    func isAlive(_ node: NodeNumber) -> Bool { reachability.current.liveness(of: node) == .alive }
 
     func linkBroke(to node: NodeNumber) { mailboxes[0].send(.peerLinkClosed(node)) }
 

@@ -4,12 +4,13 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlatform
+internal import MartletSettings
 internal import Synchronization
 
 /// Asks a cluster to take this node in, or which members it has: over the peer protocol, any
 /// member, which passes the first on to whoever leads.
 ///
-/// Used once, before the node serves, on a loop of its own.
+/// Used once, and confined to its loop.
 final class JoinClient: StreamHandler {
     enum Wish: Sendable {
         case join
@@ -27,6 +28,11 @@ final class JoinClient: StreamHandler {
         let description: MemberDescription
         let secret: [UInt8]
         let tls: NodeTLS
+
+        init(_ description: MemberDescription, _ configuration: Configuration, _ tls: NodeTLS) {
+            (self.description, self.tls) = (description, tls)
+            secret = Array(configuration.clusterSecret.revealed.utf8)
+        }
     }
 
     enum Outcome: Sendable {
@@ -68,6 +74,15 @@ final class JoinClient: StreamHandler {
         proposal = ProposalID(joiningUpTo: .highest, random: random.next())
     }
 
+    /// Asks the node at `address`. Call it on `loop`.
+    static func begin(
+        asking address: SocketAddress, to wish: Wish, as credentials: Credentials, loop: EventLoop,
+        lookupMsMax: UInt64? = nil, done: @escaping (Outcome) -> Void
+    ) {
+        JoinClient(wish, credentials, done: done)
+            .start(address, credentials.tls, loop, lookupMsMax: lookupMsMax)
+    }
+
     /// Asks the node at `address` and waits for its answer.
     static func ask(
         _ address: SocketAddress, to wish: Wish, as credentials: Credentials, loop: EventLoop,
@@ -77,11 +92,12 @@ final class JoinClient: StreamHandler {
         let signal = Semaphore()
         let box = AnswerBox(answer)
         loop.post {
-            let client = JoinClient(wish, credentials) { outcome in
+            begin(asking: address, to: wish, as: credentials, loop: loop, lookupMsMax: lookupMsMax)
+            {
+                outcome in
                 box.value.withLock { $0 = outcome }
                 signal.signal()
             }
-            client.start(address, credentials.tls, loop, lookupMsMax: lookupMsMax)
         }
         signal.wait()
         return box.value.withLock { $0 } ?? .failed("no response")

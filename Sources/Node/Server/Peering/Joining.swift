@@ -9,7 +9,8 @@ struct Joining {
     /// When a node stops asking, and founds the cluster itself.
     enum FoundingRule {
         case never
-        /// Every seed refuses the connection, or answers that it has no cluster.
+        /// Every seed refuses the connection, or answers that it has no cluster. If one refuses,
+        /// the cluster is provisional: see `FoundingCheck`.
         case ifNoMemberRuns
         /// Every seed answers that it has no cluster. One that is down may be a member.
         case ifAllAreNew
@@ -47,10 +48,7 @@ struct Joining {
         self.log = log
     }
 
-    private var credentials: JoinClient.Credentials {
-        let secret = Array(configuration.clusterSecret.revealed.utf8)
-        return .init(description: description, secret: secret, tls: tls)
-    }
+    private var credentials: JoinClient.Credentials { .init(description, configuration, tls) }
 
     private func open() throws(StartFailure) -> EventLoop {
         do {

@@ -32,8 +32,8 @@ final class PeerConnection: StreamHandler {
     }
 
     private static let greetingSecondsMax = 5
-    /// A peer behind a cut WAN gives its connection up without closing this end.
-    private static let remoteKeepAliveSeconds: UInt32 = 30
+    /// A peer behind a cut gives its connection up without closing this end.
+    private static let keepAliveSeconds: UInt32 = 30
     /// A joiner waits half as long for its answer.
     private static let joinerSecondsMax = 30
     /// A joiner says little and waits for one answer.
@@ -146,6 +146,7 @@ final class PeerConnection: StreamHandler {
 
     func close() { stream?.close() }
 
+    var hasServed: Bool { run != nil && !mayMove }
     var isClosed: Bool { stream?.isClosed ?? true }
     var isPlaintext: Bool { stream?.isPlaintext ?? false }
 
@@ -336,7 +337,7 @@ final class PeerConnection: StreamHandler {
     func followTopology() {
         guard case .member(let node) = state else { return }
         output.route(to: node, over: host.wan)
-        if output.channel != nil { stream?.setKeepAlive(idleSeconds: Self.remoteKeepAliveSeconds) }
+        stream?.setKeepAlive(idleSeconds: Self.keepAliveSeconds)
         if let reason = host.topology.featureLevel.refusal(ofNodeSupporting: levels) {
             return drop(reason)
         }
@@ -363,7 +364,8 @@ final class PeerConnection: StreamHandler {
                 if case .control(let bytes) = message {
                     takeControl(bytes, from: node)
                 } else if let node {
-                    channel?.carriesData = true
+                    // The heartbeat also comes on control links.
+                    if case .epochWanted = message {} else { channel?.carriesData = true }
                     reads.note(message)
                     host.route(message, from: node, link: id, messages.header)
                 } else {

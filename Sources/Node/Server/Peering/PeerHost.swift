@@ -74,6 +74,8 @@ protocol PeerServices: AnyObject, Sendable {
     func look(for node: NodeNumber)
     /// Has the loop of `shard` continue a member's connection.
     func move(_ connection: PeerConnection.Transit, to shard: Int)
+    /// Whether the failure detector has no doubt about the node.
+    func isAlive(_ node: NodeNumber) -> Bool
     /// For the failure detector: a connection to the node broke.
     func linkBroke(to node: NodeNumber)
     /// Has every loop check its links after a member has stopped responding to probes.

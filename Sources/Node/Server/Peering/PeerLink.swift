@@ -42,6 +42,11 @@ final class PeerLink: StreamHandler {
     /// A peer in another region lags after 2 s and not after half a second, which may be one round
     /// trip.
     private static let remoteTickDivisor = 4
+    /// A link on which nothing has arrived for this long sends a heartbeat each second. So no
+    /// firewall takes it for idle, and it notices a cut without a request.
+    private static let idleSecondsMax = 2
+    /// Every release answers this at once. The data plane never uses the ID.
+    private static let heartbeatID = UInt64.max
     /// After so many, another run of the other side is not taken for a copy.
     private static let doubtfulSecondsMax = 2
     /// What control planes say waits for a peer at most: some of the largest topologies. They say
@@ -72,6 +77,8 @@ final class PeerLink: StreamHandler {
     /// In which the other side has said nothing though something is awaited.
     private var silentSeconds = 0
     private var isAwaiting = false
+    /// Since anything has arrived.
+    private var idleSeconds = 0
     /// `TCPStream.tookNs` a second ago.
     private var tookNs: UInt64 = 0
     private var skippedTicks = 0
@@ -173,12 +180,15 @@ final class PeerLink: StreamHandler {
     /// Frees what waits for a peer behind a cut WAN. A new connection also works as soon as the WAN
     /// does, while TCP may have backed off for minutes on the old one.
     func reconnectIfRemote() {
-        if isReady, output.channel != nil { drop("declared dead by the failure detector") }
+        guard isReady, output.channel != nil, !awaitsPausedPeer else { return }
+        drop("declared dead by the failure detector")
     }
 
     /// An idle connection shows no cut, and a peer that others still reach is never declared dead.
     func reconnectUnlessResponsive() {
-        guard isReady, backlog.count == 0 || silentSeconds > Self.doubtfulSecondsMax else { return }
+        guard isReady, backlog.count == 0 || silentSeconds > Self.doubtfulSecondsMax,
+            !awaitsPausedPeer
+        else { return }
         drop("the member does not respond to probes")
     }
 
@@ -206,6 +216,7 @@ final class PeerLink: StreamHandler {
 
     func secondPassed() {
         if isPlaintext { considerTLS() }
+        defer { sendHeartbeatIfIdle() }
         guard isAwaiting else { return }
         let isRemote = output.channel?.carriesData == true
         if isRemote, isTransmitting() { silentSeconds = 0 }
@@ -214,9 +225,26 @@ final class PeerLink: StreamHandler {
             services.lives.unlink(nodeID)
         }
         let secondsMax = isRemote && isReady ? Self.remoteSilentSecondsMax : Self.silentSecondsMax
-        guard silentSeconds > secondsMax else { return }
+        guard silentSeconds > secondsMax, !awaitsPausedPeer else { return }
         if purpose == .control, isReady, output.channel != nil { services.linkFellSilent(to: node) }
-        drop("nothing received for \(secondsMax) s")
+        drop("nothing received for \(silentSeconds - 1) s")
+    }
+
+    private func sendHeartbeatIfIdle() {
+        idleSeconds += 1
+        guard isReady, idleSeconds >= Self.idleSecondsMax else { return }
+        output.append(.epochWanted(id: Self.heartbeatID))
+        isAwaiting = true
+    }
+
+    /// Whether the member's process seems paused, on a machine that responds. The link then lasts
+    /// for as long as commands wait: the member will answer the writes that it has been sent.
+    var awaitsPausedPeer: Bool {
+        guard isReady, purpose == .requests, stream?.isAcknowledged == true,
+            !services.isAlive(node)
+        else { return false }
+        let waitMs = services.configuration.current.consistency(n: 1).silenceMs
+        return waitMs > 0 && silentSeconds <= Self.silentSecondsMax + Int(waitMs / 1000)
     }
 
     /// Whether requests are still leaving: on a slow link a large value takes longer than any
@@ -266,7 +294,7 @@ final class PeerLink: StreamHandler {
     func streamReceived(_ stream: TCPStream, _ bytes: Span<UInt8>) {
         guard stream === self.stream else { return stream.close() }
         isAwaiting = false
-        silentSeconds = 0
+        (silentSeconds, idleSeconds) = (0, 0)
         output.channel?.traffic.counts.receivedBytes += bytes.count
         reader.append(bytes)
         while !stream.isClosed {
@@ -469,6 +497,8 @@ final class PeerLink: StreamHandler {
                 } else if case .control(let bytes) = message, DrainSignal(bytes) == .notice {
                     noteDrain()
                     continue
+                } else if case .epochTold(Self.heartbeatID, _) = message {
+                    continue
                 }
                 host.receiveAnswer(message, from: node, messages.header)
             }
@@ -528,9 +558,10 @@ final class PeerLink: StreamHandler {
             ["node": .integer(Int(node.rawValue)), "reason": .describing(error)])
     }
 
+    /// The requests on the link have failed, and must not arrive once a cut has healed.
     private func drop(_ reason: String) {
         note(reason)
-        stream?.close()
+        if isReady { stream?.reset() } else { stream?.close() }
     }
 
     /// Logs a problem once, not at every try; that it is not found elsewhere is none.

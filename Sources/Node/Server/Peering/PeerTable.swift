@@ -128,6 +128,12 @@ final class PeerTable {
         return link.isReady
     }
 
+    /// See `PeerLink.awaitsPausedPeer`.
+    func isPaused(_ node: NodeNumber) -> Bool {
+        let index = Int(node.rawValue)
+        return index < links.count && links[index]?.awaitsPausedPeer == true
+    }
+
     /// What waits for each other member, on the connections of this loop.
     var queues: [PeerQueue] {
         links.compactMap { link in
@@ -187,7 +193,10 @@ final class PeerTable {
     /// Tells members that this node is shutting down. Returns whether all have confirmed.
     func announceDrain() -> Bool { accepted.values.count { !$0.announceDrain() } == 0 }
 
-    func forget(_ link: LinkID) { accepted[link.rawValue] = nil }
+    /// Returns whether a member may have sent requests on the connection.
+    func forget(_ link: LinkID) -> Bool {
+        accepted.removeValue(forKey: link.rawValue)?.hasServed == true
+    }
 
     /// Writes what this pass has queued, a frame a connection.
     func flush(_ header: PeerFrameHeader) {

@@ -87,6 +87,7 @@ final class StartingNode: AdminBackend {
     func note(_ step: Step) { self.step.withLock { $0 = step } }
 
     var unreadiness: String? { "the node is starting: \(progress)" }
+    var reasonToAvoid: String? { unreadiness }
 
     private var progress: String {
         switch step.withLock({ $0 }) {

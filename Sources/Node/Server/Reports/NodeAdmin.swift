@@ -36,6 +36,7 @@ final class NodeAdmin: AdminBackend {
     private var configuration: Configuration { services.configuration.current }
 
     var unreadiness: String? { services.unreadiness }
+    var reasonToAvoid: String? { services.reasonToAvoid }
 
     // MARK: Status
 

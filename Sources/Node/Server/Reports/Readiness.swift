@@ -8,7 +8,7 @@ internal import MartletStorage
 internal import Synchronization
 
 /// Whether it makes sense to send this node requests: everything that would make it useless to
-/// those who do, in one place. What /ready answers.
+/// those who do, in one place. What /ready and /serving answer.
 ///
 /// Members are counted, not the replicas of each key: while some partitions lack a quorum, the node
 /// still serves the others, and taking it out of service would help nobody. For the same reason a
@@ -17,6 +17,8 @@ struct Readiness {
     var state: Reachability.State
     var configuration: Configuration
     var space = SpaceState.ample
+    /// See `NodeServices.spaceFigures`.
+    var spaceFigures = ""
     /// Partitions that are not served because they are unverified.
     var gaps = 0
     /// Those of them that wait for an operator.
@@ -37,10 +39,23 @@ struct Readiness {
 
     /// Why requests cannot be served; nil when they can. The first that applies: what comes later
     /// may follow from it.
-    func obstacle(nowNs: UInt64) -> String? {
+    ///
+    /// - Parameter keepsFittest: whether to overlook this node's condition unless a peer's is
+    ///   better. A condition that all nodes share must not leave a load balancer without any.
+    func obstacle(nowNs: UInt64, keepsFittest: Bool = false) -> String? {
         if state.isStopping { return "the node is stopping" }
         return state.obstacle ?? loopObstacle(nowNs: nowNs) ?? state.clockDefect
-            ?? quorumObstacle(nowNs: nowNs) ?? fitnessObstacle ?? clientObstacle
+            ?? quorumObstacle(nowNs: nowNs)
+            ?? (keepsFittest && isAmongFittest ? nil : fitnessObstacle) ?? clientObstacle
+    }
+
+    /// Peers do not know of corrupt data here, so it does not count: they may all have some.
+    private var isAmongFittest: Bool {
+        let own = ServingRank(
+            isStalled: state.isDiskStalled,
+            isCatchingUp: undecided + gaps + state.uncomparedSinceStart > 0,
+            lacksSpace: space != .ample)
+        return own <= state.loops[0]?.bestPeerRank ?? .stalled
     }
 
     private func loopObstacle(nowNs: UInt64) -> String? {
@@ -87,10 +102,10 @@ struct Readiness {
         case .serving, .unreachable: nil
         case .catchingUp: missingData
         case .noSpace where space == .exhausted:
-            "the disk is full: nothing is written until space is freed"
+            "the disk is full: nothing is written until space is freed" + spaceFigures
         case .noSpace:
             "the disk is nearly full: new values are refused until space is freed, or "
-                + "'disk-floor' is lowered with 'martletctl config set'"
+                + "'disk-floor' is lowered with 'martletctl config set'" + spaceFigures
         case .stalled: "the disk is stalled: writes do not complete"
         }
     }
@@ -144,13 +159,30 @@ extension Topology {
 
 extension NodeServices {
     /// Why this node serves nobody now; nil when it does. Does not wait.
-    var unreadiness: String? {
+    var unreadiness: String? { readiness.obstacle(nowNs: SystemClock.monotonicNs()) }
+
+    /// Why a load balancer should send clients elsewhere; nil if it should not.
+    var reasonToAvoid: String? {
+        readiness.obstacle(nowNs: SystemClock.monotonicNs(), keepsFittest: true)
+    }
+
+    /// The end of a message about a full disk.
+    var spaceFigures: String {
+        let (free, floor) = storage.spaceBytes
+        let text = "; writes stop below \(floor) bytes (\(floor >> 20) MiB) of free space, and "
+        return text
+            + (storage.spaceState == .ample
+                ? "too few of the key's replicas have that" : "this node has \(free >> 20) MiB")
+    }
+
+    private var readiness: Readiness {
         Readiness(
             state: reachability.current, configuration: configuration.current,
-            space: storage.spaceState, gaps: gaps.load(ordering: .relaxed),
+            space: storage.spaceState, spaceFigures: spaceFigures,
+            gaps: gaps.load(ordering: .relaxed),
             undecided: undecidedPartitions.load(ordering: .relaxed),
             node: reachability.current.topology.member(id: nodeID)?.number,
             clients: clients.count, clientsMax: descriptors.clientsMax
-        ).obstacle(nowNs: SystemClock.monotonicNs())
+        )
     }
 }

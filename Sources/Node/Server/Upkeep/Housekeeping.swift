@@ -84,10 +84,12 @@ final class Housekeeping: Sendable {
             let after = try services.storage.checkSpace()
             let isLow = after != .ample
             guard toldLow.exchange(isLow, ordering: .relaxed) != isLow else { return }
-            let free = LogValue.integer(Int(clamping: services.storage.statistics.freeBytes))
+            let space = services.storage.spaceBytes
+            let free = LogValue.integer(Int(clamping: space.free))
             if isLow {
                 services.log.error(
-                    "the disk is nearly full: new values are refused", ["free_bytes": free])
+                    "the disk is nearly full: new values are refused",
+                    ["free_bytes": free, "floor_bytes": .integer(Int(clamping: space.floor))])
             } else {
                 services.log.info(
                     "disk space is available again: writes resume", ["free_bytes": free])

@@ -33,7 +33,7 @@ final class LivenessChecker: Checker {
                 continue
             }
             let sinceNs = max(request.atNs, scene.lastResumeNs)
-            let timeoutNs = UInt64(request.consistency.timeoutMs) * 1_000_000
+            let timeoutNs = UInt64(request.consistency.waitMs) * 1_000_000
             guard cluster.timeNs > sinceNs + timeoutNs + Self.graceNs else { continue }
             if cluster.timeNs <= sinceNs + Self.globalWaitNs, isInGlobalLine(number, scene) {
                 continue

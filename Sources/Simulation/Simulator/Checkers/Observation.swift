@@ -71,6 +71,8 @@ indirect enum Observation {
     /// A data plane takes itself for one that has forgotten some of its dots.
     case doubted(node: Int)
     case ended(node: Int)
+    /// The failure detector of a node has declared a member dead.
+    case declaredDead(node: Int, by: Int)
     /// A tenth of a second has passed.
     case sampled
     /// Everything is healed, all are answered, and no hint waits any more; nothing was read yet.

@@ -92,7 +92,7 @@ struct TopologyHistory {
     /// for the two scopes of a key that changes its scope.
     func unverifiedWritePeriods(_ operations: [History.Operation]) -> [Range<UInt64>] {
         operations.filter(\.isWriteOfUnknownOutcome).compactMap { write in
-            let timeoutNs = UInt64(write.consistency.timeoutMs) * 1_000_000
+            let timeoutNs = UInt64(write.consistency.waitMs) * 1_000_000
             let endedNs = write.endedNs ?? write.startedNs + timeoutNs
             func isSwitching(_ epoch: Epoch) -> Bool {
                 let stage = epoch.topology.replicas(of: write.key).transfer?.stage

@@ -22,7 +22,7 @@ extension Cluster {
         let held = topology.map { consistency.heldBack(of: key, $0, options.consistency) }
         consistency = consistency.replaced(by: held ?? Quorums()).replaced(by: wanted.quorums)
         if let topology { consistency = consistency.adapted(to: key, topology) }
-        if let timeoutMs = wanted.timeoutMs { consistency.timeoutMs = UInt32(timeoutMs) }
+        if let timeoutMs = wanted.timeoutMs { consistency.setTimeout(ms: UInt32(timeoutMs)) }
         return (consistency, keyspace != nil, topology?.epoch ?? .max)
     }
 }

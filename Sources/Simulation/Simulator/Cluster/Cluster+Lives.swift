@@ -41,6 +41,7 @@ extension Cluster {
         (settings.mode, settings.reportsProposals) = (options.mode, true)
         settings.pageStorage = self[index].pages
         settings.requestTimeoutMs = options.consistency.timeoutMs
+        settings.stallMs = options.consistency.stallMs
         settings.hintBytesMax = options.hintBytesMax
         settings.hintAgeMsMax = options.hintAgeMsMax
         settings.purgeRestNs = UInt64(options.purgeRestMs) * 1_000_000

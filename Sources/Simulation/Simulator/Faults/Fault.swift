@@ -19,6 +19,7 @@ enum Fault: Int, CaseIterable, Sendable {
     case isolationAfterRead
     case flushAtReturn
     case linkCut, hungDisk, catchingUp
+    case burstAfterCut
 
     /// In the summary.
     var name: String {
@@ -68,6 +69,7 @@ enum Fault: Int, CaseIterable, Sendable {
         case .linkCut: "single links cut"
         case .hungDisk: "disk hangs"
         case .catchingUp: "replica catching up"
+        case .burstAfterCut: "cut that delivers in a burst"
         }
     }
 }

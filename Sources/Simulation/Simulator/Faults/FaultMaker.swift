@@ -10,6 +10,8 @@ final class FaultMaker: Workload {
     private enum End {
         case heal(Int, Int)
         case clear(Network.Way)
+        /// Delivers what was held back on the way, all at once.
+        case release(Network.Way)
         case resume(Int)
         case start(Int)
         case quicken(Int)
@@ -144,7 +146,7 @@ final class FaultMaker: Workload {
     /// Returns false if it could not happen here.
     private func carryOut(_ fault: Fault, _ node: Int) -> Bool {
         switch fault {
-        case .cut, .oneWayCut, .isolation, .split, .flapping, .reconnect, .linkCut:
+        case .cut, .oneWayCut, .isolation, .split, .flapping, .reconnect, .linkCut, .burstAfterCut:
             cut(fault, node)
         case .loss, .duplication, .delay, .stragglers: changeProfile(fault)
         case .blackout where plan.hasDurableIntents: ambushes.planBlackout()
@@ -202,7 +204,24 @@ final class FaultMaker: Workload {
                 cluster.mail.cut(node, peer, refuses: false)
                 plan(.heal(node, peer), upToMs: Self.stallMsMax)
             }
+        case .burstAfterCut: return holdTraffic(of: node)
         default: part(node, other)
+        }
+        return true
+    }
+
+    /// A cut that drops packets closes no connection, and TCP delivers everything once it heals.
+    private func holdTraffic(of node: Int) -> Bool {
+        let ways = (1...cluster.nodes.count).filter { $0 != node }.flatMap {
+            [Network.Way(from: node, to: $0), Network.Way(from: $0, to: node)]
+        }
+        guard cluster.network.held.isEmpty, ways.allSatisfy({ cluster.network.rules[$0] == nil })
+        else { return false }
+        let ns = UInt64(Plan.holdMsMax >> random.pick([0, 0, 1, 4])) * 1_000_000
+        cluster.slowestMessageNs = max(cluster.slowestMessageNs, ns)
+        for way in ways {
+            cluster.network.rules[way] = .hold
+            ends.plan(.release(way), atNs: cluster.timeNs + ns)
         }
         return true
     }
@@ -426,6 +445,9 @@ final class FaultMaker: Workload {
         switch end {
         case .heal(let one, let other): heal(one, other)
         case .clear(let way): cluster.network.rules[way] = nil
+        case .release(let way):
+            cluster.network.rules[way] = nil
+            cluster.mail.deliverHeld(way)
         case .resume(let node):
             cluster.resume(node)
             scene.lastResumeNs = cluster.timeNs

@@ -30,6 +30,8 @@ final class NodeSessions: ClientServices, ClientTotals, @unchecked Sendable {
 
     // MARK: ClientServices
 
+    let spaceFigures = ""
+
     var clientTotals: any ClientTotals { self }
     var clusterTimeUs: UInt64 { 1000 * (hosts.first?.now.wallMs ?? 0) }
 

@@ -119,6 +119,8 @@ final class SessionHost: ClientHost {
 
     func canReach(_ node: NodeNumber) -> Bool { state.plane.canReach(node) }
 
+    func hasSilentMember(forMs ms: UInt32) -> Bool { state.plane.readHasSilentMember(forMs: ms) }
+
     func fitness(of node: NodeNumber) -> Fitness { state.plane.readFitness(of: node) }
 
     func letsClientGoOn() -> Bool { true }

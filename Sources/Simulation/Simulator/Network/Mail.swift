@@ -151,6 +151,15 @@ struct Mail {
         return arrivalNs
     }
 
+    /// What was held back on the way arrives now, in the order in which it was sent.
+    func deliverHeld(_ way: Network.Way) {
+        for envelope in cluster.network.takeHeld(way) {
+            noteOutage(envelope)
+            let arrivalNs = cluster.network.enqueue(envelope, dueNs: cluster.timeNs)
+            cluster.plan(.arrival(envelope), inNs: arrivalNs - cluster.timeNs)
+        }
+    }
+
     private func noteOutage(_ envelope: Network.Envelope, forNs ns: UInt64 = 0) {
         cluster.outages.note(.link(envelope.from, envelope.to), atNs: cluster.timeNs, forNs: ns)
     }

@@ -36,6 +36,9 @@ extension Governance {
                 }
             case .judge(let node, let liveness):
                 cluster.trace.note(.detector, cluster[index].name, "node \(node) is \(liveness)")
+                if liveness == .dead {
+                    cluster.observer?(.declaredDead(node: Int(node.rawValue), by: index))
+                }
                 for shard in 0..<cluster.shardCount(index) {
                     cluster.post(.peerJudged(node, liveness), to: index, shard: shard)
                 }

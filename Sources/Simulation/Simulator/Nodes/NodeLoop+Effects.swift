@@ -214,7 +214,7 @@ extension NodeLoop {
 
     /// No client waits longer for the disk than it would for replicas.
     func expireReplies() {
-        let patienceNs = UInt64(cluster.options.consistency.timeoutMs) * 1_000_000
+        let patienceNs = UInt64(cluster.options.consistency.waitMs) * 1_000_000
         let nowNs = now.monotonicNs
         guard nowNs > patienceNs else { return }
         let origins = state.pass.expireReplies(since: nowNs - patienceNs)

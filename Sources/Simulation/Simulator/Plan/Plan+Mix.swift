@@ -16,7 +16,7 @@ extension Plan {
         let kind = RunKind(of: seed)
         // One number for the whole run: dense runs are where rare kinds meet.
         let oneIn = Int.random(in: 2...5, using: &random)
-        faults = Fault.allCases.filter { _ in random.oneIn(oneIn) }
+        faults = Fault.allCases.filter { $0 != .burstAfterCut && random.oneIn(oneIn) }
         for fault in Self.majorFaults
         where random.oneIn(oneIn + 1) || fault == .flush && kind == .flushes {
             faults += [fault, fault]

@@ -8,6 +8,8 @@ internal import MartletPlacement
 struct Plan {
     /// Clocks are wrong by no more than this, in ms; within the drift that stamps may have, mostly.
     static let skewMsMax = 2000
+    /// The longest `Fault.burstAfterCut`: enough for its two sides to declare each other dead.
+    static let holdMsMax = 6000
 
     /// Bounds of what is under way that some runs reach.
     private static let boundTight = 4
@@ -102,7 +104,21 @@ struct Plan {
             if !movesPartitions { (movesPartitions, wishes) = (true, []) }
             options.driftMsMax = 1000
         }
+        drawLongOutages(seed)
         self.random = random
+    }
+
+    /// Cuts that end in a burst, and the stall wait. Drawn apart.
+    private mutating func drawLongOutages(_ seed: UInt64) {
+        var apart = SeededRandom(seed: seed ^ 0x7374_616C_6C73)
+        if spec.isFullMix, !isRaftOnly {
+            if apart.oneIn(5) { faults.append(.burstAfterCut) }
+            options.consistency.stallMs = apart.pick([0, 0, 1000, 15_000])
+        }
+        guard faults.contains(.burstAfterCut) else { return }
+        // Otherwise every link counts as faulty all the time.
+        options.profile.keepsOrder = true
+        options.purgeRestMs = max(options.purgeRestMs, Self.holdMsMax + 1000)
     }
 
     private init(dataOf seed: UInt64, _ spec: RunSpec, random: inout SeededRandom) {
@@ -264,6 +280,7 @@ struct Plan {
         let often = Int.random(in: 2...6, using: &random)
         let drawnApart = [
             Fault.isolationAfterRead, .flushAtReturn, .linkCut, .hungDisk, .catchingUp,
+            .burstAfterCut,
         ]
         var faults = Fault.allCases.filter { !drawnApart.contains($0) && random.oneIn(often) }
         // That is about votes and the log.

@@ -84,7 +84,9 @@ final class RegionRun: Workload {
         if hotKey?.checkPurge() == true { cases.add("purge beside a hot key") }
         cluster.onTick = nil
         cluster.wideArea?.delayMs = min(layout.delayMs, Self.finalDelayMs)
-        let isDelivered = cluster.wait(msMax: Self.deliveryMsMax, stepMs: 50) {
+        // A step whose message was lost waits for this long in addition.
+        let stallMs = UInt64(cluster.options.consistency.stallMs)
+        let isDelivered = cluster.wait(msMax: Self.deliveryMsMax + stallMs, stepMs: 50) {
             transactions?.isBusy != true
                 && shards.allSatisfy { $0.plane.lingeringRemoteWrites == 0 }
         }

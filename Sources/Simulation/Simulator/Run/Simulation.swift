@@ -79,7 +79,7 @@ final class Simulation {
         [
             DotChecker(), BoundChecker(plan), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), EffectOrderChecker(), TreeChecker(),
-            LevelChecker(), IndexChecker(),
+            LevelChecker(), IndexChecker(), ContactChecker(),
         ]
     }
 

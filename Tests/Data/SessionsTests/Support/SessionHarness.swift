@@ -138,6 +138,7 @@ final class SessionHarness: ClientHost {
     var now: Now { loop.now }
 
     func canReach(_ node: NodeNumber) -> Bool { true }
+    func hasSilentMember(forMs ms: UInt32) -> Bool { false }
     func fitness(of node: NodeNumber) -> Fitness { .serving }
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func submit(_ request: consuming Request) { requests.append(request) }

@@ -5,6 +5,7 @@ import MartletSessions
 
 /// A node with one loop, whose mailbox the harness empties. A test has one thread.
 final class SessionServices: ClientServices, ClientTotals, @unchecked Sendable {
+    let spaceFigures = "; writes stop below 7 bytes"
     typealias Work = @Sendable (ClientDesk) -> Void
 
     private struct NoLocks: LockProvider {

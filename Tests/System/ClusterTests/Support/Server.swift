@@ -19,6 +19,9 @@ final class Server {
         "rebalance-settle-ms": "100",
     ]
 
+    /// The value for a setting that is to keep the product's default.
+    static let unset = "(unset)"
+
     let name: String
     let folder: TemporaryFolder
     var settings: [String: String]
@@ -49,7 +52,7 @@ final class Server {
     var dataDirectory: String { settings["data-dir"] ?? folder.path("data") }
 
     var arguments: [String] {
-        var all = settings
+        var all = settings.filter { $0.value != Self.unset }
         all["data-dir"] = dataDirectory
         all["listen"] = all["listen"] ?? place.client.text
         all["peer-listen"] = all["peer-listen"] ?? place.peer.text

@@ -26,6 +26,13 @@ extension Coordination {
         commandCount >= limits.count || writes.bytes + remoteWrites.bytes >= limits.bytes
     }
 
+    /// Commands that wait for a stall to end must leave room for those whose replicas respond.
+    @inline(__always)
+    var hasRoomToWait: Bool {
+        2 * commandCount < limits.count
+            && 2 * max(queues.bytes, writes.bytes + remoteWrites.bytes) < limits.bytes
+    }
+
     /// The commands that fill a shard may be waiting for a transaction's locks. So the steps of
     /// transactions that hold locks have as much room again.
     @inline(__always)
@@ -110,6 +117,17 @@ extension Coordination {
         return .done
     }
 
+    /// Whether the command waits for the cluster's clock to follow a step, since a deadline that it
+    /// set now would be wrong. A step of all clocks first looks like a defect of this node's.
+    func awaitsClock(_ command: PendingCommand, _ now: Now) -> Bool {
+        guard let clockSoundUntilNs else { return false }
+        let waitMs: UInt64 =
+            clockJudgement == .unknown ? 5000 : command.outlastsStall(now) ? 500 : 0
+        // The refusal must come before the timeout, whose error would not name the cause.
+        return now.monotonicNs < clockSoundUntilNs + waitMs * 1_000_000
+            && now.monotonicNs + 30_000_000 < command.deadlineNs
+    }
+
     /// Parks a lane in a line, and sets the timer that the line needs.
     mutating func park(_ lane: LaneID, in line: Line, _ context: inout ShardContext) {
         queues.park(lane, .line(line))
@@ -121,7 +139,7 @@ extension Coordination {
             let head = queues.head(of: lane)
             queues.setTimer(of: head, atNs: Self.holdLimitNs(of: queues[head].command))
         case .log: setTimerToOutwait(queues.head(of: lane), context)
-        case .epochGate, .transaction, .ownWrite, .restart, .retry: break
+        case .epochGate, .transaction, .ownWrite, .restart, .retry, .quorum: break
         }
     }
 

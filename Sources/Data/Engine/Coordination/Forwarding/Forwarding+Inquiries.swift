@@ -145,12 +145,16 @@ extension Coordination {
             if isSlow, forward.inquest == nil, stalledPeers.contains(attempt.node) {
                 abandonStep(number, of: forward.entry, attempt, &store, &context)
             }
+            let isSilent =
+                stalledPeers.contains(attempt.node) || !context.routing.canReach(attempt.node)
             guard let inquest = forward.inquest,
                 inquest.askedNs.map({ nowNs >= $0 + StalledPeers.silenceNs })
-                    ?? (isSlow && stalledPeers.contains(attempt.node))
+                    ?? (isSlow && isSilent)
             else { continue }
+            let silenceMs = queues[forward.entry].command.request.consistency.silenceMs
             if inquest.replicas.view.epoch == context.routing.epoch,
                 context.hasMajority(inquest.replicas)
+                    || context.expectsMajority(of: inquest.replicas, forMs: silenceMs)
             {
                 forwarding.inquire(number, &queues, &context)
             } else {

@@ -45,6 +45,8 @@ extension Forwarding {
                 operation: command.operation,
                 consistency: Consistency(consistency, n: context.routing.replicaCount))
             request.consistency.leavesUseUnchanged = id & ForwardRequest.noTouch != 0
+            request.consistency.setWait(
+                ms: request.consistency.timeoutMs, like: context.settings.usualWait)
             request.unwrap(context.now)
             guard context.confirmation.isFresh, context.accepts(header, about: request.key) else {
                 replies.refuse(request, CoordinationError.topologyChanging, .epoch, &context)

@@ -157,7 +157,8 @@ extension Forwarding {
         var (endsNs, inquest) = (nowNs, Inquest?.none)
         if request.operation.kind != .read {
             // Leaves time for a second coordinator, and caps the cost of a broken connection.
-            let leftNs = deadlineNs - min(nowNs, deadlineNs)
+            let endNs = queues[id].command.attemptEndNs(context.now)
+            let leftNs = endNs - min(nowNs, endNs)
             let portionNs = min(leftNs - leftNs / 4, 5_000_000_000)
             // Zero has always passed. The refusal brings a reading of the node's clock.
             let remoteNs = clocks.leastNs(node, nowNs: nowNs)
@@ -206,6 +207,10 @@ extension Forwarding {
             latencies.noteResponse(node, askedNs: askedNs, nowNs: nowNs)
             if let other, other.atNs < askedNs { context.counters.hedgesWon += 1 }
         }
+        if other == nil, isReadBehindRefusal(id, &queues, context.now) {
+            renumber(number, of: id, &queues)
+            return recall(id, &queues, &replies, &context)
+        }
         var parser = ReplyParser.betweenNodes
         parser.append(bytes)
         let origin = queues[id].command.request.origin
@@ -222,6 +227,21 @@ extension Forwarding {
         return leaveBatch(id, mayHaveRun: true, &queues, &replies, &context)
     }
 
+    /// Whether the command is a read that has overtaken a refused one. Repeating the read spares
+    /// that one an error.
+    private func isReadBehindRefusal(_ id: EntryID, _ queues: inout KeyQueues, _ now: Now) -> Bool {
+        let head = queues.head(of: queues[id].lane)
+        guard head != id, !isInFlight(queues[head].forward) else { return false }
+        let request = queues[id].command.request
+        return request.operation.kind == .read && request.kind != .streamedRead
+            && !request.isTransactionStep && queues[head].command.outlastsStall(now)
+    }
+
+    private mutating func renumber(_ number: UInt64, of id: EntryID, _ queues: inout KeyQueues) {
+        guard let recalled = requests.remove(number) else { return }
+        queues.setForward(requests.insert(recalled), of: id)
+    }
+
     /// Returns the command if that was its last attempt in flight. Call `recall` next.
     ///
     /// - Parameter refusal: nil if the connection broke, so that the command may have run.
@@ -236,7 +256,7 @@ extension Forwarding {
             return nil
         }
         // A late or repeated refusal.
-        guard var forward = requests[number], forward.remove(node) != nil else { return nil }
+        guard var forward = requests[number], let sentNs = forward.remove(node) else { return nil }
         forward.inquest = nil
         latencies.noteResponse(node, askedNs: nil, nowNs: nowNs)
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
@@ -259,6 +279,11 @@ extension Forwarding {
                 let ms = context.settings.extensionMs
                 queues.extendTimeouts(
                     in: lane, by: context.isGlobal(command.request.key) ? 4 * ms : ms, context.now)
+            } else if refusal == .late || refusal == .fenced, command.outlastsStall(context.now),
+                nowNs >= sentNs + StalledPeers.silenceNs
+            {
+                // The node has stalled, and may be the only one that can run it later.
+                forward.wasLate = false
             } else if mayRetry {
                 forward.wasLate = true
             } else {
@@ -276,10 +301,8 @@ extension Forwarding {
         guard forward.last == nil else { return nil }
         // With a new ID, a duplicate of this refusal cannot refuse the next attempt. Nor can a
         // read's late reply answer it, which may lack a write that was refused before it.
-        if refusal != nil || command.request.operation.kind == .read,
-            let recalled = requests.remove(number)
-        {
-            queues.setForward(requests.insert(recalled), of: id)
+        if refusal != nil || command.request.operation.kind == .read {
+            renumber(number, of: id, &queues)
         }
         return id
     }

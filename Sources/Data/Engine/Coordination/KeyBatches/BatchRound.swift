@@ -86,7 +86,8 @@ struct BatchRound: InFlight {
         _ member: consuming Member, _ item: consuming KeyBatch.Item, size: Int, batch: UInt64
     ) {
         if member.replicas.view.fence > view.fence { view = member.replicas.view }
-        dueNs = min(dueNs, (member.command.arrivedNs + member.command.deadlineNs) / 2)
+        let timeoutMs = member.command.request.consistency.timeoutMs
+        dueNs = min(dueNs, member.command.arrivedNs + UInt64(timeoutMs) * 500_000)
         (self.size, self.batch) = (self.size + size, max(self.batch, batch))
         items.append(item)
         members.append(consume member)

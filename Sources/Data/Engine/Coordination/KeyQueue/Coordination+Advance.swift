@@ -59,6 +59,7 @@ extension Coordination {
         if isFull(for: request), !Self.mayAnswerAtOnce(request, &context) {
             return rejectAsFull(request, &context)
         }
+        if !hasRoomToWait { request.consistency.stallMs = 0 }
         lastSequence += 1
         request.classify(&context)
         start(

@@ -108,12 +108,12 @@ extension Coordination {
                 replies.rejectUnasked(command, mayHaveRun: true, &context)
             }
         case .line(.transaction): replies.rejectUnasked(command, mayHaveRun: true, &context)
-        case .forwardedBatch, .line(.ownWrite):
+        case .forwardedBatch, .line(.ownWrite), .line(.quorum):
             replies.rejectUnasked(command, mayHaveRun: false, &context)
         case .line(.retry) where replies.failedWrites.awaitsProbe(request, &context):
             rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
         case .line(.retry)
-        where lockService.intents.contains(request.key) || command.lock.wasRefused:
+        where lockService.intents.contains(request.key) || command.lock.busyUntilNs > 0:
             rejectForQuorum(
                 request.origin,
                 .error("NOQUORUM", .notDone, "the key is locked by an unfinished transaction"),
@@ -121,7 +121,7 @@ extension Coordination {
         case .line(.retry)
         where awaitsStalledReplica(command, replicas(of: request.key, &context), &context):
             rejectRead(command, nil, replicas(of: request.key, &context), &context)
-        case .line(.retry) where command.lock.wasOutvoted:
+        case .line(.retry) where command.lock.wasOutvoted || command.lock.wasRefused:
             rejectForQuorum(request.origin, CoordinationError.lockTimeout, &context)
         case .line(.log), .line(.retry):
             rejectForQuorum(request.origin, CoordinationError.logBusy, &context)
@@ -160,7 +160,7 @@ extension Coordination {
             lockService.intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
             || precomputations.isPrecomputing(key) || isInLine(command, &context)
         guard case .peer = command.request.origin else {
-            guard isHeld, command.request.consistency.timeoutMs < KeyQueues.waitMsMax else {
+            guard isHeld, command.request.consistency.waitMs < KeyQueues.waitMsMax else {
                 return false
             }
             queues.extendTimeouts(in: lane, by: context.settings.extensionMs, context.now)

@@ -1,3 +1,4 @@
+internal import MartletEssentials
 internal import MartletRecords
 internal import MartletReplication
 
@@ -85,6 +86,8 @@ enum Line: Hashable, Sendable {
     case log(slot: UInt16)
     /// A leader, a probe, or the end of a change of the key's mode. It is polled.
     case retry
+    /// The return of silent replicas that the head's quorum needs. It is polled.
+    case quorum
 }
 
 struct QueueEntry: Sendable {
@@ -105,7 +108,21 @@ struct PendingCommand: Sendable {
     var sequence: UInt64
     var lock = LockState()
 
-    var deadlineNs: UInt64 { arrivedNs + UInt64(request.consistency.timeoutMs) * 1_000_000 }
+    var deadlineNs: UInt64 { arrivedNs + UInt64(request.consistency.waitMs) * 1_000_000 }
+
+    /// When an attempt that starts now and ties up other nodes has to end. During the stall wait,
+    /// each attempt may take as long as all earlier ones together.
+    func attemptEndNs(_ now: Now) -> UInt64 {
+        guard request.consistency.stallMs > 0 else { return deadlineNs }
+        let waitedNs = now.monotonicNs - min(now.monotonicNs, arrivedNs)
+        let ns = max(UInt64(request.consistency.timeoutMs) * 1_000_000, waitedNs)
+        return min(deadlineNs, now.monotonicNs + ns)
+    }
+
+    /// Whether it makes another attempt after one that a stall has ended.
+    func outlastsStall(_ now: Now) -> Bool {
+        request.consistency.silenceMs > 0 && now.monotonicNs < deadlineNs
+    }
 }
 
 /// What a command has learned about its key's lock while it waited.

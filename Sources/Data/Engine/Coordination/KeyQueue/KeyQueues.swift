@@ -328,8 +328,8 @@ struct KeyQueues: Sendable {
     mutating func extendTimeouts(in lane: LaneID, by ms: UInt32, _ now: Now) {
         for id in commands(in: lane) {
             let waitedMs = (now.monotonicNs - entries[id].command.arrivedNs) / 1_000_000
-            let timeoutMs = min(UInt32(clamping: waitedMs + UInt64(ms)), Self.waitMsMax)
-            update(id) { $0.consistency.timeoutMs = max($0.consistency.timeoutMs, timeoutMs) }
+            let waitMs = min(UInt32(clamping: waitedMs + UInt64(ms)), Self.waitMsMax)
+            update(id) { $0.consistency.timeoutMs += waitMs - min(waitMs, $0.consistency.waitMs) }
         }
     }
 

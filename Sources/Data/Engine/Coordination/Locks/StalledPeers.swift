@@ -92,7 +92,8 @@ struct StalledPeers: Sendable {
         for peer in peers where peer.dueNs <= nowNs && !context.routing.canReach(peer.node) {
             remove(peer.node, &context)
         }
-        for (index, peer) in peers.enumerated() where peer.dueNs <= nowNs {
+        for (index, peer) in peers.enumerated()
+        where peer.dueNs + (peer.isStalled ? 0 : context.diskAllowanceNs) <= nowNs {
             if peer.isStalled {
                 peers[index].request = sendProbe(to: peer.node, peer.key, fingerprint: 0, &context)
             } else {

@@ -111,7 +111,7 @@ extension Coordination {
             let branch = participant.branches[at: index]
             confirmInRegions(
                 UnchangedCopy(object: branch.staged.base, hold: .none), then: .null, to: request,
-                deadlineNs: context.deadlineNs(timeoutMs: request.consistency.timeoutMs),
+                deadlineNs: context.deadlineNs(timeoutMs: request.consistency.waitMs),
                 branch.locks.replicas, &context)
         case _
         where participant.branches[at: index].isPrepared || !store.isUndisturbed(request.key):

@@ -86,7 +86,7 @@ extension Participant {
                 ? .none : Hold(batch: context.batches.last, isDurable: isDurable),
             patientUntilNs: context.now.monotonicNs
                 + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
-            deadlineNs: context.deadlineNs(timeoutMs: bounded.timeoutMs), missing: needed - 1,
+            deadlineNs: context.deadlineNs(timeoutMs: bounded.waitMs), missing: needed - 1,
             awaited: places)
         if request.regionQuorum(in: replicas) != nil, let minority = replicas.remote?.minority,
             !minority.contains(context.routing.node)

@@ -103,9 +103,14 @@ extension PartitionLogs {
         }
         if request.mayBeForwarded {
             guard let node = presumedLeader(of: partition, conditions, &context) else {
-                let isPossible = LogQuorum(of: partition, &context.routing).isReachable(
-                    context.routing)
-                if isPossible, nowNs < command.arrivedNs + Self.leaderSearchNs {
+                let quorum = LogQuorum(of: partition, &context.routing)
+                let silenceMs = request.consistency.silenceMs
+                if silenceMs > 0, quorum.isMet(by: { context.expects($0, forMs: silenceMs) }) {
+                    return .wait(.quorum)
+                }
+                if quorum.isReachable(context.routing),
+                    nowNs < command.arrivedNs + Self.leaderSearchNs
+                {
                     return .wait(.retry)
                 }
                 replies.rejectForQuorum(request.origin, CoordinationError.noLeader, &context)

@@ -71,7 +71,7 @@ extension PartitionLogs {
         guard candidate.isReachable(context.routing) else {
             return stepDown(from: partition, forNs: 0, &queues, &replies, &context)
         }
-        guard nowNs < candidate.startedNs + LogCandidate.timeoutNs else {
+        guard nowNs < candidate.startedNs + LogCandidate.timeoutNs + context.diskAllowanceNs else {
             return stepDown(from: partition, forNs: Self.failureNs, &queues, &replies, &context)
         }
         if nowNs >= candidate.sentNs + LogLeader.heartbeatNs {
@@ -87,12 +87,19 @@ extension PartitionLogs {
     ) -> Bool {
         let (index, nowNs, counter) = (partition.index, context.now.monotonicNs, counter)
         reviewLog(partition, &storeWaiters, &queues, &replies, &store, &context)
+        // To step down would leave the outcome of its writes unknown, and only helps if the stall
+        // is its own and the others can do without it.
+        let isInTheWay =
+            context.disk.isStallSettled
+            && all[index].leader?.quorum.isMet { context.fitnessToLead($0) < .stalled } == true
+        let silenceMs = isInTheWay ? 0 : context.settings.usualWait.silenceMs
         guard
             let (isReachable, stalledNs) = all[index].leader.map({
-                ($0.quorum.isReachable(context.routing), $0.stalledNs)
+                ($0.quorum.isMet { context.expects($0, forMs: silenceMs) }, $0.stalledNs)
             })
         else { return true }
-        let isStalled = stalledNs.map { nowNs >= $0 + Self.stallNs } ?? false
+        let stallNs = max(Self.stallNs, UInt64(silenceMs) * 1_000_000)
+        let isStalled = stalledNs.map { nowNs >= $0 + stallNs } ?? false
         guard isReachable, !isStalled else {
             stepDown(
                 from: partition, forNs: isReachable ? Self.failureNs : 0, &queues, &replies,

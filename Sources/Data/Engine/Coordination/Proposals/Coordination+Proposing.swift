@@ -286,8 +286,8 @@ extension Coordination {
         let shared = draft.consistency.bounded(by: replicas.primaries)
         guard max(own.r, own.pr) <= shared.w || queues.isServed(id) || !operation.readsReplicas,
             // One that has waited for a transaction may have a longer timeout.
-            command.deadlineNs + UInt64(own.timeoutMs) * 500_000 >= draft.deadlineNs,
-            firstDeadlineNs + UInt64(shared.timeoutMs) * 500_000
+            command.deadlineNs + UInt64(own.waitMs) * 500_000 >= draft.deadlineNs,
+            firstDeadlineNs + UInt64(shared.waitMs) * 500_000
                 >= command.deadlineNs
         else { return false }
         guard wanted.writesLike(draft.consistency, in: replicas) else { return false }
@@ -328,7 +328,7 @@ extension Coordination {
         let id = writes.insert(round)
         let nowNs = context.now.monotonicNs
         proposals.table.values[index].update { ($0.id, $0.startedNs) = (id, nowNs) }
-        writes.deadlines.schedule(id, atNs: deadlineNs, nowNs: nowNs)
+        writes.schedule(id, context)
         context.counters.proposals += 1
         context.work.noteStored(bytes: record.count)
         // A stalled replica that is not needed could only leave the outcome in doubt.

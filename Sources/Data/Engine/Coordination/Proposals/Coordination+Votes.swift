@@ -248,14 +248,23 @@ extension Coordination {
                 review(proposalAt: index, &store, &context)
                 continue
             }
+            let silenceMs = proposal.first.request.consistency.silenceMs
+            let hasMajority =
+                votes.replicas.isMajority(responsive.union(votes.replicas.ownPlace))
+                && !(context.disk.isStalled && silenceMs > 0)
+            if !hasMajority, silenceMs > 0 {
+                proposals.table.values[index].stalledNs = context.now.monotonicNs
+            }
             let isInTheWay =
                 queues.queue(of: key) != nil
                 || lockService.keyLocks.contains(on: key) { !$0.isGranted }
             // Without a majority that responds, the other commands could not run either.
             let isBlocking =
-                isInTheWay && ageNs >= Self.doubtNs
-                && votes.replicas.isMajority(responsive.union(votes.replicas.ownPlace))
-            if !isBlocking, votes.replicas.isMajority(peers.union(votes.replicas.ownPlace)) {
+                isInTheWay && hasMajority
+                && context.now.monotonicNs
+                    >= max(proposal.startedNs, proposal.stalledNs) + Self.doubtNs
+                    + context.diskAllowanceNs
+            if !isBlocking, context.expectsMajority(of: votes.replicas, forMs: silenceMs) {
                 send(proposalAt: index, to: peers, isResent: true, &context)
             } else {
                 abandon(proposals.table.remove(at: index), &store, &context)

@@ -26,6 +26,8 @@ struct Proposal: InFlight {
     /// The ID of its `WriteRound`.
     var id: UInt64 = 0
     var startedNs: UInt64 = 0
+    /// When it last waited for a stall of the majority to end.
+    var stalledNs: UInt64 = 0
     var writeCount: UInt64 = 0
     /// Of all its writes.
     var needs = WriteNeeds(.deletion, isPartial: true)

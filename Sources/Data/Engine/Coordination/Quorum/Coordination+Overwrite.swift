@@ -117,7 +117,8 @@ extension Coordination {
         recipients.handle = nil
         let second = WriteRound(
             quorum: quorum, replicas: first.replicas, recipients: recipients, key: first.key,
-            record: record, deadlineNs: context.atLeastATick(first.deadlineNs), wantsReports: false,
+            record: record, deadlineNs: context.atLeastATick(first.deadlineNs),
+            stallMs: first.stallMs, silenceMs: first.silenceMs, wantsReports: false,
             sequence: first.sequence, replay: first.replay, usesReserve: first.usesReserve,
             regionQuorum: first.regionQuorum)
         let unreached = context.routing.unreachedPlaces(of: first.replicas)

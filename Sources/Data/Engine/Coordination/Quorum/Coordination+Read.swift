@@ -84,6 +84,9 @@ extension Coordination {
         // It is also the lease of the locks.
         if !locks.places.isEmpty {
             let isGlobal = locks.isOfMajority && context.isGlobal(key)
+            if case let command = queues[head].command, command.request.consistency.stallMs > 0 {
+                deadlineNs = command.attemptEndNs(context.now)
+            }
             deadlineNs = max(
                 deadlineNs,
                 context.deadlineNs(
@@ -218,6 +221,7 @@ extension Coordination {
         let isUsable =
             !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
             && mayUseLocks(of: result)
+            && !(context.routing.hasUnreachable && hasLostQuorum(during: result, &context))
             && (lockService.intents.isEmpty
                 || !lockService.hasMissedIntent(result, &queues, &store, &context))
         if isUsable, isReplicated, !result.isOfMajority || result.hasMajority {

@@ -279,13 +279,17 @@ extension Coordination {
         continueRead(id, with: next, &store, &context)
     }
 
-    /// Rejects the served commands that need the read. The others go on without it.
+    /// Rejects the served commands that need the read, unless they outlast the stall that has ended
+    /// it. The others go on without it.
     ///
     /// - Parameter shortfall: nil to reject none: all are attempted again.
     mutating func failRead(
         _ id: UInt64, _ shortfall: ReadQuorum.Shortfall?, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        let isStall = reads.rounds.look(id) { [nowNs = context.now.monotonicNs] in
+            $0.map { $0.hasLostReplica || nowNs >= $0.deadlineNs } ?? false
+        }
         let result = reads.end(
             id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
         _ = store.releaseSnapshot(result.handle)
@@ -294,7 +298,9 @@ extension Coordination {
             var next = this.queues[lane].commands.first
             while let shortfall, let id = next, this.queues.isServed(id) {
                 next = this.queues.next(after: id)
-                guard this.queues[id].command.needsRead(result.replicas) else { continue }
+                guard this.queues[id].command.needsRead(result.replicas),
+                    !isStall || !this.queues[id].command.outlastsStall(context.now)
+                else { continue }
                 this.rejectRead(this.dequeue(id), shortfall, result.replicas, &context)
             }
             this.queues.unassignRead(from: lane)

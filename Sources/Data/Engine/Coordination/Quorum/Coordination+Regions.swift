@@ -65,12 +65,12 @@ extension Coordination {
             context.send(message, to: node, about: round.replicas, after: hold)
         }
         if let quorum {
-            let local = round.replicas.nodes[..<round.replicas.holders].filter {
-                $0 == context.routing.node || context.routing.canReach($0)
-            }
+            let nodes = round.replicas.nodes[..<round.replicas.holders] + remote.nodes
             entry.wait = RemoteWrites.Wait(
                 quorum: quorum, outcome: .unknown, deadlineNs: round.deadlineNs,
-                failureSubject: round.failureSubject, pending: local + entry.pending)
+                failureSubject: round.failureSubject, silenceMs: round.silenceMs, message: message,
+                pending: nodes.filter { context.expects($0, forMs: round.silenceMs) },
+                silent: nodes.filter { context.awaits($0, forMs: round.silenceMs) })
         }
         if quorum != nil || !entry.pending.isEmpty { remoteWrites.insert(entry, id: id) }
         if injected(.countsRemoteHints) { countHint(of: id, entry, &store, &context) }
@@ -104,15 +104,17 @@ extension Coordination {
         }
         let (id, nowNs) = (remoteWrites.unusedID(), context.now.monotonicNs)
         let asked = remote.members(of: quorum).filter { $0 != own && context.routing.canReach($0) }
-        let wait = RemoteWrites.Wait(
-            quorum: quorum, outcome: outcome, deadlineNs: context.atLeastATick(deadlineNs),
-            failureSubject: nil, pending: asked, stored: [own],
-            recipients: .init(origin: request.origin, reply: reply, arrivedNs: nowNs))
+        let deadlineNs = context.atLeastATick(deadlineNs)
         // A full disk must not fail a command that adds nothing.
         let message = PeerMessage.write(
             id: id, key: PeerKey(request.key), wantsDurability: request.consistency.dw > 0,
-            record: record, patienceMs: context.remainingMs(until: wait.deadlineNs),
+            record: record, patienceMs: context.remainingMs(until: deadlineNs),
             usesReserve: remote.shortfall(of: quorum) { !context.fullPeers.low.contains($0) } != nil
+        )
+        let wait = RemoteWrites.Wait(
+            quorum: quorum, outcome: outcome, deadlineNs: deadlineNs, failureSubject: nil,
+            silenceMs: request.consistency.silenceMs, message: message, pending: asked,
+            stored: [own], recipients: .init(origin: request.origin, reply: reply, arrivedNs: nowNs)
         )
         for node in asked { context.send(message, to: node, about: replicas, after: hold) }
         remoteWrites.insert(
@@ -162,9 +164,14 @@ extension Coordination {
         if !isStored, let entry = remoteWrites[id], entry.pending.contains(node) {
             keepHint(of: entry, for: node, &context)
         }
+        let isSilent =
+            !isStored && context.awaits(node, forMs: remoteWrites[id]?.wait?.silenceMs ?? 0)
         let found = remoteWrites.update(id) { entry in
             entry.pending.removeAll { $0 == node }
-            if let index = entry.wait?.pending.firstIndex(of: node) {
+            entry.wait?.silent.removeAll { $0 == node }
+            if isSilent, entry.wait?.pending.contains(node) == true {
+                entry.wait?.silent.append(node)
+            } else if let index = entry.wait?.pending.firstIndex(of: node) {
                 entry.wait?.pending.remove(at: index)
                 if isStored { entry.wait?.stored.append(node) }
             }
@@ -233,7 +240,13 @@ extension Coordination {
         guard !remoteWrites.isEmpty || !remoteWrites.waiting.isEmpty else { return }
         let nowNs = context.now.monotonicNs
         for id in exchange(&remoteWrites.waiting, with: []) {
-            guard let wait = remoteWrites[id]?.wait else { continue }
+            guard let entry = remoteWrites[id], let wait = entry.wait else { continue }
+            for node in wait.silent where context.routing.canReach(node) {
+                remoteWrites.update(id) { $0.wait?.silent.removeAll { $0 == node } }
+                context.send(
+                    wait.message, to: node, about: entry.replicas,
+                    after: context.batches.holdForStores)
+            }
             for node in wait.pending
             where node != context.routing.node && !context.routing.canReach(node) {
                 _ = noteInRegions(id, isStored: false, by: node, &context)

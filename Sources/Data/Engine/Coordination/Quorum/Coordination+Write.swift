@@ -125,7 +125,7 @@ extension Coordination {
         let usesReserve = round.usesReserve
         let id = writes.insert(consume round)
         if let handle { lastWrites.note(id, of: handle, isAwaited: pins, &store) }
-        writes.deadlines.schedule(id, atNs: deadlineNs, nowNs: context.now.monotonicNs)
+        writes.schedule(id, context)
         // A primary's messages wait for its batch. A fallback's need not: it never continues from a
         // dot that it may forget.
         var hold = Hold.none

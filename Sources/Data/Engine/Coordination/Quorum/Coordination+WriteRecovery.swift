@@ -130,15 +130,15 @@ extension Coordination {
     ) {
         guard let round = writes.rounds[id] else { fatalError("the write has ended") }
         let nowNs = context.now.monotonicNs
-        if nowNs >= round.deadlineNs {
+        if nowNs >= (round.isAnswered ? round.timeoutNs : round.deadlineNs) {
             if let index = proposalIndex(of: id) {
                 return abandon(proposals.table.remove(at: index), &store, &context)
             }
             keepHints(of: round, hasTimedOut: true, &context)
             return updateWrite(id, &store, &context) { $0.quorum.apply(.deadlinePassed) }
         }
-        // The deadline lay beyond the wheel, or the wait for reports is over.
-        writes.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)
+        // It waits for a stall or beyond the wheel, or the wait for reports is over.
+        writes.schedule(id, context)
         if round.isHeld, nowNs >= round.heldUntilNs {
             reviewReports(of: id, mayWait: false, &store, &context)
         }

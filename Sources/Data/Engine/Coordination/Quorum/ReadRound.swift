@@ -94,6 +94,8 @@ struct ReadRound: InFlight {
     /// The result may be out of date: an overwrite has superseded something since the start, or an
     /// arbiter has failed.
     var isStale = false
+    /// Whether a replica that it awaited has become unreachable.
+    var hasLostReplica = false
     /// It serves no command any more, and only collects latencies and repair acknowledgements.
     var isDetached = false
 

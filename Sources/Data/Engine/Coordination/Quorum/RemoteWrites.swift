@@ -17,9 +17,15 @@ struct RemoteWrites: Sendable {
         let deadlineNs: UInt64
         /// See `WriteRound.failureSubject`.
         let failureSubject: UInt64?
+        /// See `Consistency.silenceMs`.
+        let silenceMs: UInt32
+        /// For the nodes in `silent`, once they are back.
+        let message: PeerMessage
         /// The holders, local and remote, that have not responded, and those that have stored it.
         var pending: [NodeNumber]
         var stored: [NodeNumber] = []
+        /// Those of `pending` that have been unreachable since it was sent.
+        var silent: [NodeNumber] = []
         /// Set once the local quorum is reached.
         var recipients: WriteRound.Recipients?
     }

@@ -70,6 +70,9 @@ struct WriteRound: InFlight {
     let key: ObjectKey
     let record: [UInt8]
     let deadlineNs: UInt64
+    /// See `Consistency`.
+    var stallMs: UInt32 = 0
+    var silenceMs: UInt32 = 0
     /// Whether replicas report what it does not supersede.
     var wantsReports = false
     /// That of its command.
@@ -102,6 +105,9 @@ struct WriteRound: InFlight {
     var startedNs: UInt64 { recipients.arrivedNs }
     var isAnswered: Bool { quorum.isDecided && !isHeld }
     var commandCount: Int { 1 + recipients.attached.count }
+
+    /// When it ends if its client has a reply by then: no other replica is worth the stall wait.
+    var timeoutNs: UInt64 { deadlineNs - min(deadlineNs, UInt64(stallMs) * 1_000_000) }
 
     /// What `FailedWrites` must know if it fails; nil if that is nothing.
     var failureSubject: UInt64? {
@@ -188,6 +194,8 @@ extension WriteRound {
             replicas: replicas, recipients: recipients, key: command.request.key, record: record,
             deadlineNs: context.atLeastATick(untilNs), sequence: command.sequence)
         regionQuorum = command.request.regionQuorum(in: replicas)
+        let consistency = command.request.consistency
+        (stallMs, silenceMs) = (consistency.stallMs, consistency.silenceMs)
     }
 
     /// Notes what the write asks of the nodes that store it.
@@ -255,6 +263,15 @@ struct WriteRounds: Sendable {
         if round.isAnswered { lingeringCount += 1 } else { commandCount += round.commandCount }
         bytes += round.record.count
         return rounds.insert(round)
+    }
+
+    /// Sets the round's timer. During the stall wait it fires once in each timeout.
+    @inline(__always)
+    mutating func schedule(_ id: UInt64, _ context: borrowing ShardContext) {
+        let soonestNs = context.deadlineNs(timeoutMs: context.settings.extensionMs)
+        let atNs = rounds.update(id) { min($0.deadlineNs, max($0.timeoutNs, soonestNs)) }
+        guard let atNs else { fatalError("the write has ended") }
+        deadlines.schedule(id, atNs: atNs, nowNs: context.now.monotonicNs)
     }
 
     @inline(__always) @discardableResult

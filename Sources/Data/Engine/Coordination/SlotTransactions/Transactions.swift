@@ -136,7 +136,7 @@ struct Transactions: Sendable {
         let (whole, database) = (transaction(on: slot).command, transaction(on: slot).run.database)
         var consistency = whole.request.consistency.replaced(by: part.quorums)
         let leftMs = (whole.deadlineNs - min(nowNs, whole.deadlineNs)) / 1_000_000
-        consistency.timeoutMs = UInt32(clamping: max(1, leftMs))
+        consistency.setWait(ms: UInt32(clamping: max(1, leftMs)), like: whole.request.consistency)
         var request = Request(
             origin: .transaction(slot: slot, number: part.number),
             key: ObjectKey(part.request.key, in: part.request.database ?? database),

@@ -74,6 +74,7 @@ extension Coordination {
         _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Step? {
         if Self.awaitsVerdict(command, replicas, &context) { return .wait(.retry) }
+        if Self.awaitsSilentReplicas(command.request, replicas, &context) { return .wait(.quorum) }
         // Only then may a transaction commit without its decision.
         guard context.routing.featureLevel >= .proposals, command.request.operation.isDecision,
             command.request.mayBeForwarded, context.routing.isMajorityGone(replicas),
@@ -128,7 +129,8 @@ extension Coordination {
             {
                 return .forward
             }
-            return refuseForClock(command.request, &context)
+            return awaitsClock(command, context.now)
+                ? .wait(.retry) : refuseForClock(command.request, &context)
         }
         if isPrimary, startupLinks.isWaiting,
             startupLinks.delays(command, replicas, nowNs: context.now.monotonicNs)

@@ -65,6 +65,13 @@ final class NamespaceNetwork: FaultyNetwork {
 
     func apply(_ faults: NetworkFaults) throws {
         for (index, namespace) in namespaces.enumerated() {
+            if let seconds = faults.idleSecondsMax {
+                try namespace.run(
+                    """
+                    echo 0 > /proc/sys/net/netfilter/nf_conntrack_tcp_loose
+                    echo \(seconds) > /proc/sys/net/netfilter/nf_conntrack_tcp_timeout_established
+                    """)
+            }
             try namespace.run("nft -f - <<'END'\n\(Self.rules(of: index, faults))\nEND")
         }
     }
@@ -80,6 +87,9 @@ final class NamespaceNetwork: FaultyNetwork {
                 "ip saddr \($0) tcp flags rst accept",
                 "ip saddr \($0) meta l4proto tcp reject with tcp reset",
             ]
+        }
+        if faults.idleSecondsMax != nil {
+            rules.append("ip saddr != 198.18.0.254 ct state invalid drop")
         }
         if faults.lossPercent > 0 {
             rules.append(

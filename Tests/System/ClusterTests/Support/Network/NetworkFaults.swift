@@ -12,6 +12,8 @@ struct NetworkFaults: Sendable {
     private(set) var resets: Set<Way> = []
     /// So many of a hundred packets do not arrive, between any two nodes.
     var lossPercent = 0
+    /// A firewall drops the packets of a connection that was idle for so long. Only in namespaces.
+    var idleSecondsMax: Int?
 
     /// The senders' packets do not reach the receivers; those of the receivers arrive.
     static func cut(from senders: [Int], to receivers: [Int]) -> NetworkFaults {
