@@ -4,14 +4,15 @@
 public enum InjectedBug: CaseIterable, Sendable {
     case skipsTrustHorizon, reusesDot, lastWriterWins, overwritesInsteadOfMerging
     case answersBeforeSync, answersBeforeQuorum, countsFallbacksForPw
-    case fallbacksReplaceLivePrimaries, globalKeysFallBack, writesBesideLaggingReplica
-    case trustsLaggingArbiter, dropsHintsEarly, dropsChangedHints, forgetsHintsAtStart
+    case globalKeysFallBack, writesBesideLaggingReplica
+    case locksAvailableKeysAlone, strictReadsFallBack, runsWithoutMajority
+    case dropsHintsEarly, dropsChangedHints, forgetsHintsAtStart
     case countsRefusals, readsBelowQuorum, tombstoneDropsContext, putIgnoresContext
     case putCoversUnseen, expiryDropsEntries, skipsReadRepair, repairsAfterAnswer
     case takesCorruptForAbsent, forwardsTwice, forwardsOutOfOrder, beginsLate, takesTwice
     case ignoresEpochFence, standInGoesOn, standInCountsEarly, continuesLife, ignoresKeyspaceW
-    case ignoresPw, ignoresPr, sharesExclusiveLocks, locksOneArbiter, locksBesideOverwrites
-    case overwritesLockedKeys, unlocksBeforeWriting, releasesWatchedKeys, wakesNewestWaiter
+    case ignoresPw, ignoresPr, sharesExclusiveLocks, locksBesideOverwrites
+    case wakesNewestWaiter
     case leaverKeepsTurn, waitsAtFormerHome, getAsksNobody, deleteAsksNobody, conditionAsksNobody
     case deadlineAsksNobody, changeAsksNobody, repliesBeforeSync, checksBeforeSync
     case handsOverBeforeStoring, hintsBeforeStoring, readsShowUnderWay, countsOwnEarly
@@ -28,7 +29,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case watermarkFollowsClock, expiresUnseenIncrements, mergeDropsConcurrentAdds
     case readsPassTransactions, transactionsAlwaysWait, dropsLocksOfLostDrivers, dropsIntents
     case forgetsDecisionEarly, commitsWithoutDecision, readsYoungValues, reordersGroups
-    case ignoresOtherArbiters, trustsUnreadableArbiter, keepsNumbersAcrossRegions
+    case keepsNumbersAcrossRegions
     case choosesScopeByNode, countsRemoteHints, changesScopeAtOnce, answersEachLocally
     case skipsRegionsIfUnchanged, decidesInOwnRegion, trustsHomeClock, reroutesSteps
     case queuesStepsBehindWaiters, appliesUncommitted, readsWithoutConfirming

@@ -34,9 +34,8 @@ extension ControlPlane {
     mutating func noteConnection(
         to node: NodeNumber, levels: ClosedRange<FeatureLevel>, into effects: inout [Effect]
     ) {
-        let peer = NodeBuild(handshakeLevels: levels)
-        builds[node] = peer
-        if peer.announces { effects.append(.send(node, .levelRequest(.announcementOnly))) }
+        builds[node] = NodeBuild(handshakeLevels: levels)
+        effects.append(.send(node, .levelRequest(.announcementOnly)))
     }
 
     mutating func answer(
@@ -55,7 +54,7 @@ extension ControlPlane {
         guard level > build.directoryLevel else { return }
         build.directoryLevel = level
         effects.append(.raiseDirectory(level))
-        for other in topology?.activeMembers ?? [] where builds[other.number]?.announces == true {
+        for other in topology?.activeMembers ?? [] where builds[other.number] != nil {
             effects.append(.send(other.number, .announcement(round: 0, build)))
         }
     }

@@ -30,12 +30,22 @@ public struct Keyspace: Hashable, Sendable {
         public var scope: Scope? { if case .scope(let scope) = self { scope } else { nil } }
     }
 
-    /// What a transaction on its ordered keys does when it cannot be atomic.
+    /// What an ordered key does while no majority of its primaries can be reached.
     public enum Atomicity: String, Sendable {
-        /// It continues, and is counted.
+        /// It behaves as in `available` mode.
         case available
-        /// It is refused.
+        /// Transactions, and commands that depend on the value, are refused.
+        case majority
+        /// `GET` and `SET` are refused too, and so is a transaction that cannot be atomic.
         case strict
+    }
+
+    public enum AtomicitySetting: String, Sendable {
+        case available, majority, strict
+        /// The cluster's.
+        case `default`
+
+        public var atomicity: Atomicity? { Atomicity(rawValue: rawValue) }
     }
 
     /// A prefix names what keys are used for, and is typed by people. The length fits one byte.
@@ -49,13 +59,14 @@ public struct Keyspace: Hashable, Sendable {
     public internal(set) var n: Int?
     /// Nil where the setting of the coordinator decides.
     public internal(set) var mode: ConsistencyMode?
-    public internal(set) var atomicity: Atomicity
+    /// Nil for the cluster's.
+    public internal(set) var atomicity: Atomicity?
     /// Nil for the cluster's default scope.
     public internal(set) var scope: Scope?
 
     public init(
         prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil, mode: ConsistencyMode? = nil,
-        atomicity: Atomicity = .available, scope: Scope? = nil
+        atomicity: Atomicity? = nil, scope: Scope? = nil
     ) {
         self.scope = scope
         self.atomicity = atomicity
@@ -83,8 +94,8 @@ public struct Keyspace: Hashable, Sendable {
         guard (1...Self.prefixSizeMax).contains(prefix.count) else {
             return "a keyspace prefix must be 1 to \(Self.prefixSizeMax) bytes"
         }
-        guard atomicity != .strict || mode != .available else {
-            return "atomicity=strict needs mode=ordered or mode=linearizable"
+        if let atomicity, atomicity != .available, mode == .available {
+            return "atomicity=\(atomicity) needs mode=ordered or mode=linearizable"
         }
         guard mode != .linearizable || scope != .local && quorums.w != .each else {
             return "linearizable keys need a majority of all regions' replicas: "

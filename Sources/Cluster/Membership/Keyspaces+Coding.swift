@@ -11,7 +11,8 @@ internal import MartletPlacement
 //                 6 n                           the number (1); in a change, 0 for the cluster's
 //                 7 mode                        1 ordered, 2 available, 3 linearizable;
 //                                               in a change, 0 for none
-//                 8 atomicity                   1 strict; in a change, 0 for available
+//                 8 atomicity                   1 strict; from level 6 on 2 majority, 3 available;
+//                                               in a change, 0 for the cluster's
 //                 9 scope                       1 local, 2 global; in a change, 0 for the default
 //
 // Only what a keyspace says something about has a field. They have no version of their own: what
@@ -26,7 +27,7 @@ extension Keyspaces {
             Policy(
                 quorums: keyspace.quorums, n: keyspace.n.map { .number($0) },
                 mode: keyspace.mode.map { .mode($0) },
-                atomicity: keyspace.atomicity == .strict ? .strict : nil,
+                atomicity: keyspace.atomicity.flatMap { .init(rawValue: $0.rawValue) },
                 scope: keyspace.scope.map { .scope($0) }
             ).encode(
                 into: &bytes)
@@ -46,7 +47,7 @@ extension Keyspaces {
             all.append(
                 Keyspace(
                     prefix: prefix, quorums: policy.quorums, n: policy.n?.number,
-                    mode: policy.mode?.mode, atomicity: policy.atomicity ?? .available,
+                    mode: policy.mode?.mode, atomicity: policy.atomicity?.atomicity,
                     scope: policy.scope?.scope))
         }
         self.init(ascending: all)
@@ -58,7 +59,7 @@ struct Policy {
     var quorums = Quorums()
     var n: Keyspace.Replicas?
     var mode: Keyspace.Mode?
-    var atomicity: Keyspace.Atomicity?
+    var atomicity: Keyspace.AtomicitySetting?
     var scope: Keyspace.ScopeSetting?
 }
 
@@ -70,6 +71,9 @@ extension Policy {
     /// By their codes.
     private static let modes: [Keyspace.Mode] = [
         .default, .mode(.ordered), .mode(.available), .mode(.linearizable),
+    ]
+    private static let atomicities: [Keyspace.AtomicitySetting] = [
+        .default, .strict, .majority, .available,
     ]
 
     func encode(into bytes: inout [UInt8]) {
@@ -83,7 +87,7 @@ extension Policy {
         }
         if let n { bytes += [Self.nTag, UInt8(clamping: n.number ?? 0)] }
         if let code = mode.flatMap(Self.modes.firstIndex) { bytes += [Self.modeTag, UInt8(code)] }
-        if let atomicity { bytes += [Self.atomicityTag, atomicity == .strict ? 1 : 0] }
+        if let atomicity { bytes += [Self.atomicityTag, atomicity.atomicity?.code ?? 0] }
         if let scope { bytes += [Self.scopeTag, scope.scope?.rawValue ?? 0] }
     }
 
@@ -101,9 +105,9 @@ extension Policy {
                 continue
             }
             if tag == Self.atomicityTag {
-                let code = try reader.readByte()
-                guard code <= 1 else { throw .invalid("atomicity") }
-                atomicity = code == 1 ? .strict : .available
+                let code = Int(try reader.readByte())
+                guard code < Self.atomicities.count else { throw .invalid("atomicity") }
+                atomicity = Self.atomicities[code]
                 continue
             }
             if tag == Self.modeTag {
@@ -121,5 +125,24 @@ extension Policy {
             guard let quorum = Quorum(code: try reader.readByte()) else { throw .invalid("quorum") }
             quorums[name] = quorum
         }
+    }
+}
+
+extension Keyspace.Atomicity {
+    var code: UInt8 {
+        switch self {
+        case .strict: 1
+        case .majority: 2
+        case .available: 3
+        }
+    }
+
+    /// Reads a cluster's default.
+    init(from reader: inout ByteReader) throws(DecodingError) {
+        let code = try reader.readByte()
+        guard let atomicity = [Self.majority, .available].first(where: { $0.code == code }) else {
+            throw .invalid("atomicity")
+        }
+        self = atomicity
     }
 }

@@ -41,16 +41,20 @@ public struct Keyspaces: Hashable, Sendable {
         finder.index(of: key).map { (all[$0].quorums, all[$0].n) }
     }
 
-    /// Nil if the key has no keyspace, or that sets no mode. Strict atomicity needs locks, so it
-    /// implies `ordered`.
+    /// Nil if the key has no keyspace, or that sets no mode. Atomicity needs locks, so asking for
+    /// it implies `ordered`.
     public func mode(of key: [UInt8]) -> ConsistencyMode? {
         guard !isEmpty, let index = finder.index(of: key) else { return nil }
-        return all[index].mode ?? (all[index].atomicity == .strict ? .ordered : nil)
+        return all[index].mode
+            ?? (all[index].atomicity ?? .available == .available ? nil : .ordered)
     }
 
     /// Whether the key's keyspace has `atomicity=strict`.
-    public func isStrict(_ key: [UInt8]) -> Bool {
-        !isEmpty && finder.index(of: key).map { all[$0].atomicity } == .strict
+    public func isStrict(_ key: [UInt8]) -> Bool { atomicity(of: key) == .strict }
+
+    /// Nil if the key has no keyspace, or that sets none.
+    public func atomicity(of key: [UInt8]) -> Keyspace.Atomicity? {
+        isEmpty ? nil : finder.index(of: key).flatMap { all[$0].atomicity }
     }
 
     public func keyspace(of key: [UInt8]) -> Keyspace? { finder.index(of: key).map { all[$0] } }
@@ -67,14 +71,14 @@ public struct Keyspaces: Hashable, Sendable {
     /// Makes the keyspace, or changes what is named of it.
     mutating func set(
         _ prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas? = nil,
-        mode: Keyspace.Mode? = nil, atomicity: Keyspace.Atomicity? = nil,
+        mode: Keyspace.Mode? = nil, atomicity: Keyspace.AtomicitySetting? = nil,
         scope: Keyspace.ScopeSetting? = nil
     ) {
         var keyspace = self[prefix] ?? Keyspace(prefix: prefix)
         keyspace.set(quorums)
         if let n { keyspace.n = n.number }
         if let mode { keyspace.mode = mode.mode }
-        if let atomicity { keyspace.atomicity = atomicity }
+        if let atomicity { keyspace.atomicity = atomicity.atomicity }
         if let scope { keyspace.scope = scope.scope }
         put(keyspace, at: prefix)
     }

@@ -30,11 +30,8 @@ public struct NodeBuild: Hashable, Sendable {
 
     /// What is known of a peer after its handshake, which names only the levels.
     public init(handshakeLevels levels: ClosedRange<FeatureLevel>) {
-        self.init(version: levels.upperBound == .initial ? "0.1.0" : "", levels: levels)
+        self.init(version: "", levels: levels)
     }
-
-    /// Whether it understands the messages about feature levels. Release 0.1.0 does not.
-    public var announces: Bool { levels.upperBound > .initial }
 
     /// Why the cluster cannot be finalized at `level` while `node` runs this build; nil if it can.
     public func obstacle(to level: FeatureLevel, at node: NodeNumber) -> String? {

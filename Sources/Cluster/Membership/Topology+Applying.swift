@@ -17,6 +17,9 @@ extension Topology {
         var next = self
         switch change {
         case .finalize(let level): try next.finalize(level)
+        case .setAtomicity(.strict):
+            throw .keyspaceInvalid("the atomicity of all keys must be majority or available")
+        case .setAtomicity(let atomicity): next.atomicity = atomicity
         case .setUser(let update):
             next.users.apply(update)
             if let defect = next.users.defect { throw .usersInvalid(defect) }

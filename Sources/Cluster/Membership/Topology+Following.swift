@@ -19,7 +19,6 @@ extension Topology {
 
     /// Throws unless the follower with this ID may start or stop.
     public func checkFollower(_ id: [UInt8]) throws(TopologyRefusal) {
-        try require(.following, for: "following a Redis")
         guard (1...Self.followerSizeMax).contains(id.count), id.allSatisfy(Self.isAlphanumeric)
         else {
             throw .following("a follower ID must be 1 to \(Self.followerSizeMax) letters or digits")

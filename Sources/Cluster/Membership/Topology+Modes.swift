@@ -3,11 +3,11 @@ public import MartletPlacement
 
 /// Keys that enter or leave `linearizable` mode.
 extension Topology {
-    /// The mode of a key at a node with this setting. Older builds know no locks.
+    /// The mode of a key at a node with this setting.
     public func mode(
         of key: [UInt8], in database: Database = .zero, otherwise setting: ConsistencyMode
     ) -> ConsistencyMode {
-        guard featureLevel >= .orderedMode else { return .available }
+
         if linearizable.contains(key, in: database, keyspaces) { return .linearizable }
         return keyspaces.mode(of: key) ?? setting
     }

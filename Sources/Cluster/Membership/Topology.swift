@@ -46,7 +46,9 @@ public struct Topology: Hashable, Sendable {
     public internal(set) var tiers = Tiers()
     /// Determines which formats and messages the members may use. It never decreases.
     public internal(set) var featureLevel = FeatureLevel.initial
-    /// The ACL users. Empty below feature level 2.
+    /// Of the keys whose keyspace sets none; never `strict`.
+    public internal(set) var atomicity = Keyspace.Atomicity.available
+    /// The ACL users.
     public internal(set) var users = UserRecords()
     public internal(set) var linearizable = Linearizable()
     public internal(set) var regions = Regions()
@@ -61,17 +63,14 @@ public struct Topology: Hashable, Sendable {
     /// The topology of a new cluster of one.
     ///
     /// - Precondition: `member.defect == nil`; `Partitioning.isValid(count: partitions)`;
-    ///   `1 <= n <= PlacementTable.replicasMax`; the member is no witness, and names a region only
-    ///   at `FeatureLevel.regions` or above.
+    ///   `1 <= n <= PlacementTable.replicasMax`; the member is no witness.
     public static func founded(
         by member: MemberDescription, clusterID: UniqueID, n: Int, partitions: Int,
-        featureLevel: FeatureLevel = .initial
+        featureLevel: FeatureLevel = .highest
     ) -> Topology {
         invariant(member.defect == nil, member.defect ?? "")
         invariant((1...PlacementTable.replicasMax).contains(n), "n \(n)")
-        invariant(
-            member.site == Site() || featureLevel >= .regions && !member.site.isWitness,
-            "a cluster cannot be founded at this site")
+        invariant(!member.site.isWitness, "a witness cannot found a cluster")
         let first = Member(number: NodeNumber(rawValue: 1), description: member)
         var topology = Topology(
             clusterID: clusterID, epoch: 1, n: n, members: [first],
@@ -81,6 +80,7 @@ public struct Topology: Hashable, Sendable {
             featureLevel: featureLevel)
         topology.regions.all[0].name = first.region
         topology.noteUseOfRegions()
+        if featureLevel >= .sixth { topology.atomicity = .majority }
         return topology
     }
 
@@ -90,7 +90,7 @@ public struct Topology: Hashable, Sendable {
     /// - Precondition: that of the above; `before.keyspaces.defect(n: n) == nil`.
     public static func founded(
         by member: MemberDescription, clusterID: UniqueID, n: Int, partitions: Int,
-        featureLevel: FeatureLevel = .initial, after before: Topology
+        featureLevel: FeatureLevel = .highest, after before: Topology
     ) -> Topology {
         invariant(before.keyspaces.defect(n: n) == nil, before.keyspaces.defect(n: n) ?? "")
         var next = founded(
@@ -106,7 +106,7 @@ public struct Topology: Hashable, Sendable {
         next.nextNumber = NodeNumber(rawValue: first.number.rawValue + 1)
         next.placement = .solve(partitions: partitions, n: n, members: [Capacity(first)])
         next.flushStamp = before.flushStamp
-        next.keyspaces = before.keyspaces
+        (next.keyspaces, next.atomicity) = (before.keyspaces, before.atomicity)
         next.linearizable.change = nil
         next.changeStream = before.changeStream?.restarted
         next.tiers.counts = next.wantedCounts

@@ -150,6 +150,12 @@ public struct TopologyAuthority: Sendable {
         case .ticked: break
         }
         finishIfDue(now: now, into: &effects)
+        // No member of an older release can connect, so none has to be asked.
+        if case .idle = work, topology.featureLevel < .lowest,
+            let raised = try? planned(.finalize(.lowest))
+        {
+            append(raised, nil, into: &effects)
+        }
         while case .idle = work, !queue.isEmpty {
             start(queue.removeFirst(), now: now, into: &effects)
         }

@@ -30,6 +30,7 @@ internal import MartletPlacement
 //     24 region          change (see Regions+Coding.swift)
 //     25 create index    definition (see Indexes.swift)
 //     26 drop indexes    count (varint), IDs (4 each, big-endian)
+//     27 set atomicity   its code (1): see Keyspaces+Coding.swift
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -60,6 +61,7 @@ extension TopologyChange {
         case region = 24
         case createIndex = 25
         case dropIndexes = 26
+        case setAtomicity = 27
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -112,6 +114,7 @@ extension TopologyChange {
         case .replicate(let n):
             bytes.append(Kind.replicate.rawValue)
             bytes.appendVarint(UInt64(clamping: n))
+        case .setAtomicity(let atomicity): bytes += [Kind.setAtomicity.rawValue, atomicity.code]
         case .finalize(let level): bytes += [Kind.finalize.rawValue, level.rawValue]
         case .setDatabase(let database, let isLinearizable):
             bytes += [Kind.setDatabase.rawValue, database.number, isLinearizable ? 1 : 0]
@@ -211,6 +214,7 @@ extension TopologyChange {
                 names.append(try reader.readSized(max: UserRecord.nameSizeMax))
             }
             self = .deleteUsers(names)
+        case .setAtomicity: self = .setAtomicity(try Keyspace.Atomicity(from: &reader))
         case .finalize: self = .finalize(FeatureLevel(rawValue: try reader.readByte()))
         case .forget:
             var ids: [UniqueID] = []

@@ -27,9 +27,11 @@ public enum TopologyChange: Hashable, Sendable {
     /// Makes the keyspace with this prefix, or changes what is named of it; `default` takes back.
     case setKeyspace(
         prefix: [UInt8], Quorums, n: Keyspace.Replicas? = nil, mode: Keyspace.Mode? = nil,
-        atomicity: Keyspace.Atomicity? = nil, scope: Keyspace.ScopeSetting? = nil)
+        atomicity: Keyspace.AtomicitySetting? = nil, scope: Keyspace.ScopeSetting? = nil)
     /// Without such a keyspace, nothing changes.
     case unsetKeyspace(prefix: [UInt8])
+    /// Sets `Topology.atomicity`.
+    case setAtomicity(Keyspace.Atomicity)
     case region(RegionChange)
     /// Makes all keys of a database linearizable, or leaves their modes to keyspaces and settings.
     case setDatabase(Database, isLinearizable: Bool)
@@ -62,7 +64,7 @@ public enum TopologyChange: Hashable, Sendable {
         case .region: false
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
             .finalize, .setUser, .deleteUsers, .setDatabase, .setBound, .startFollowing,
-            .stopFollowing, .setChangePolicy, .createIndex, .dropIndexes:
+            .stopFollowing, .setChangePolicy, .createIndex, .dropIndexes, .setAtomicity:
             false
         }
     }
@@ -71,7 +73,7 @@ public enum TopologyChange: Hashable, Sendable {
     var awaitsReachableMembers: Bool {
         switch self {
         case .setUser, .deleteUsers, .setChangePolicy, .startFollowing, .stopFollowing,
-            .createIndex, .dropIndexes:
+            .createIndex, .dropIndexes, .setAtomicity:
             true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .region, .setDatabase, .setBound,
@@ -111,7 +113,7 @@ extension Topology {
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
             .setBound, .startFollowing, .stopFollowing, .setChangePolicy, .createIndex,
-            .dropIndexes:
+            .dropIndexes, .setAtomicity:
             false
         }
     }

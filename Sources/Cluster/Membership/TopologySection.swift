@@ -13,6 +13,7 @@ internal import MartletEssentials
 //     6 follower         its ID (varint size and bytes), empty if there is none
 //     7 change stream    see ChangeStream.swift
 //     8 indexes          see Indexes.swift
+//     9 atomicity        its code (1): see Keyspaces+Coding.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -30,6 +31,7 @@ enum TopologySection: Hashable, Sendable {
     case follower([UInt8])
     case changeStream(ChangeStream)
     case indexes(Indexes)
+    case atomicity(Keyspace.Atomicity)
 
     private var tag: UInt8 {
         switch self {
@@ -41,6 +43,7 @@ enum TopologySection: Hashable, Sendable {
         case .follower: 6
         case .changeStream: 7
         case .indexes: 8
+        case .atomicity: 9
         }
     }
 
@@ -54,6 +57,7 @@ enum TopologySection: Hashable, Sendable {
         case .follower(let id): bytes.appendSized(id)
         case .changeStream(let stream): stream.encode(into: &bytes)
         case .indexes(let indexes): indexes.encode(into: &bytes)
+        case .atomicity(let atomicity): bytes.append(atomicity.code)
         }
     }
 
@@ -72,6 +76,7 @@ enum TopologySection: Hashable, Sendable {
         case 6: self = .follower(try reader.readSized(max: Topology.followerSizeMax))
         case 7: self = .changeStream(try ChangeStream(from: &reader))
         case 8: self = .indexes(try Indexes(from: &reader))
+        case 9: self = .atomicity(try Keyspace.Atomicity(from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -105,10 +110,12 @@ extension Topology {
     var sections: [TopologySection] {
         guard featureLevel >= .topologySections else { return [] }
         let bounds: [TopologySection] = usedBounds.map { [.bounds($0)] } ?? []
+        let atomicity: [TopologySection] = featureLevel >= .sixth ? [.atomicity(atomicity)] : []
         let changes: [TopologySection] = changeStream.map { [.changeStream($0)] } ?? []
         return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
             + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds + regionsSection
             + followerSections + changes + (indexes.lastID == 0 ? [] : [.indexes(indexes)])
+            + atomicity
     }
 
     private var regionsSection: [TopologySection] {
@@ -133,6 +140,7 @@ extension Topology {
             case .follower(let id): usedFollower = id
             case .changeStream(let stream): changeStream = stream
             case .indexes(let all): indexes = all
+            case .atomicity(let new): atomicity = new
             }
         }
     }

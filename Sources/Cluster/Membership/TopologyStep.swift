@@ -91,6 +91,7 @@ public struct TopologyStep: Hashable, Sendable {
     /// The level that a build must support to read this step.
     public var requiredLevel: FeatureLevel {
         for case .featureLevel(let level) in sections { return level }
+        for case .atomicity in sections { return .sixth }
         return sections.isEmpty ? .initial : .topologySections
     }
 

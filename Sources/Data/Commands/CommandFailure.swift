@@ -12,7 +12,7 @@ public struct CommandFailure: Error, Sendable, Equatable {
         text.hasPrefix("ERR unknown") || text.hasPrefix("ERR wrong number of arguments")
     }
 
-    static let syntax = CommandFailure("ERR syntax error")
+    public static let syntax = CommandFailure("ERR syntax error")
     static let notAnInteger = CommandFailure("ERR value is not an integer or out of range")
     static let notAFloat = CommandFailure("ERR value is not a valid float")
     static let tooLarge = CommandFailure(

@@ -17,11 +17,9 @@ public enum EngineOperation: Sendable, Equatable {
     case evict(version: UInt64?)
     /// `FENCE`: the key's fencing token, if it has this value.
     indirect case fencingToken(ifEqual: [UInt8]?)
-    /// The commands between `MULTI` and `EXEC`.
-    indirect case transaction(SlotTransaction)
     case step(TransactionStep)
     /// A forwarded `OptimisticRead`.
-    indirect case optimisticRead(Operation, OptimisticRead.Start)
+    indirect case optimisticRead(Operation, sinceNs: UInt64)
 }
 
 extension Operation {

@@ -27,8 +27,6 @@ public struct EvaluationInput: Sendable {
     private var expires = true
     let valueSizeMax: Int
     public var replySizeMax = RequestLimits.replySizeMaxFloor
-    /// Whether the feature level allows a stream consumer's active time.
-    public var storesActiveTime = true
     private(set) var collectionSizeMax = Object.payloadSizeMax
 
     /// - Parameter string: nil if the key does not exist or has expired.
@@ -188,7 +186,7 @@ public struct EvaluationInput: Sendable {
                 + "\(removalCountMax) elements at a time")
     }
 
-    /// Identifies the state of a large collection; nil below feature level 4.
+    /// Identifies the state of a large collection; nil for a small one.
     var version: [UInt8]? {
         guard let object = typed?.object, object.isPaged, size > 1 << 20 else { return nil }
         var bytes: [UInt8] = []

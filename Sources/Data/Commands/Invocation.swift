@@ -14,18 +14,6 @@ public enum Invocation: Sendable {
     /// Refused: an error to be answered at once.
     case failure(Reply)
 
-    /// Whether it needs the feature level of recent commands.
-    public var isRecent: Bool {
-        switch self {
-        case .key(let request): request.operation.isRecent
-        case .plan(let plan):
-            (plan.innerCommand as? StreamRead)?.claims
-                ?? (plan.innerCommand as? ConditionalMultiSet)?.isRecent
-                ?? (plan.innerCommand as? SingleRequest)?.request.operation.isRecent ?? false
-        case .session, .failure: false
-        }
-    }
-
     /// Reads the command that stands in `parser`.
     ///
     /// - Parameter command: which one it is; left alone where there is none of that name.

@@ -27,8 +27,6 @@ struct KeyOperation: Sendable {
         static let searchesCollection = Traits(rawValue: 1 << 6)
         /// Takes its key's lock in every consistency mode.
         static let alwaysLocks = Traits(rawValue: 1 << 7)
-        /// Needs the feature level of recent commands: release 0.2.0 could not parse it.
-        static let isRecent = Traits(rawValue: 1 << 8)
         /// Unpacks a collection from a `DUMP` payload.
         static let unpacksCollection = Traits(rawValue: 1 << 9)
         /// Its outcome may be redundant.

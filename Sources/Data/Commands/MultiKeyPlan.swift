@@ -148,11 +148,9 @@ public struct MultiKeyPlan: Sendable {
     }
 
     /// Gives the token of `DCALL ONCE` to a user. Call before the first step.
-    ///
-    /// - Parameter isClaimed: false while the cluster may have nodes that share all tokens.
-    public mutating func scopeToken(toUser id: UInt64, isClaimed: @autoclosure () -> Bool) {
+    public mutating func scopeToken(toUser id: UInt64) {
         guard var call = command as? IdempotentCall else { return }
-        call.scope(toUser: id, isClaimed: isClaimed())
+        call.scope(toUser: id)
         command = call
     }
 

@@ -156,16 +156,9 @@ public enum Operation: Sendable, Equatable {
     /// See `KeyOperation.Traits.removesData`.
     public var removesData: Bool { traits.contains(.removesData) }
 
-    var isRecent: Bool { traits.contains(.isRecent) }
-
     /// Nil for any other operation.
     public var transactionStep: TransactionStep? {
         if case .step(let step) = self { step } else { nil }
-    }
-
-    /// Whether it is the commands of a `MULTI` block.
-    public var isTransaction: Bool {
-        if case .transaction = engineOperation { true } else { false }
     }
 
     /// Computes the reply and the write. No value grows past the input's size limit, and none is

@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletRESP
 
 /// What the sessions of a loop tell its shard, apart from requests.
 public enum ShardInstruction: Sendable {
@@ -14,6 +15,8 @@ public enum ShardInstruction: Sendable {
     case transactionRecovered(TransactionID, Recovery)
     /// The transaction is still running, and keeps its locks for this long from now.
     case leaseRenewed(TransactionID, ms: UInt32)
+    /// The reply to a block that a node of release 0.4.0 has forwarded.
+    indirect case forwardedBlockEnded(Request.Origin, Reply)
     /// Whether writes are paused for a backup, which waits until all replicas have applied them.
     case pausedForBackup(Bool)
     /// Which changes of keys the shard is to report from now on.

@@ -30,13 +30,6 @@ public struct PlaceList: Sendable, Equatable {
         return Int(truncatingIfNeeded: places >> UInt128(index * Self.bitsPerPlace)) & 31
     }
 
-    /// The same places in the order of the preference list.
-    public var inPreferenceOrder: PlaceList {
-        var result = PlaceList()
-        for place in (0..<count).map({ self[$0] }).sorted() { result.append(place) }
-        return result
-    }
-
     /// How many of the places are below `bound`.
     public func count(below bound: Int) -> Int {
         var result = 0

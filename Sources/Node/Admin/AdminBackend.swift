@@ -27,7 +27,7 @@ public protocol AdminBackend: Sendable {
     /// get another n by a plan, afterwards.
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
+        atomicity: Keyspace.AtomicitySetting?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport
     /// Makes `change` first, unless the update would then be refused.
     func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)

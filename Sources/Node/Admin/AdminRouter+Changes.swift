@@ -14,14 +14,10 @@ extension AdminRouter {
         guard let field = fields.first(where: { $0.name == "changes" }) else { return nil }
         let policy = ChangeStream.Policy(scope, retentionSeconds: try retention(field.value))
         guard scope != .everything || fields.count == 1 else {
-            throw .refused("only 'changes' can be set for all keys at once")
+            throw .refused("only 'changes' or 'atomicity' can be set for all keys, one at a time")
         }
         // Before any part of the request is made.
         let current = try backend.keyspaces()
-        guard current.featureLevel >= .changeStream else {
-            throw .refused(
-                FeatureLevel.changeStream.refusal(of: "'changes'", at: current.featureLevel))
-        }
         guard
             current.changePolicies.count(where: { $0.scope != scope }) < ChangeStream.policiesMax
                 || policy.retentionSeconds == 0

@@ -142,7 +142,7 @@ extension AdminRouter {
 
     /// Reads `{"n": 2, "r": 1, "w": "QUORUM", "mode": "available"}`.
     private func policy(in body: [UInt8]) throws(AdminError) -> (
-        Quorums, Keyspace.Replicas?, Keyspace.Mode?, Keyspace.Atomicity?
+        Quorums, Keyspace.Replicas?, Keyspace.Mode?, Keyspace.AtomicitySetting?
     ) {
         let members = try fields(in: body)
         guard !members.isEmpty else {
@@ -152,7 +152,7 @@ extension AdminRouter {
         var quorums = Quorums()
         var n: Keyspace.Replicas?
         var mode: Keyspace.Mode?
-        var atomicity: Keyspace.Atomicity?
+        var atomicity: Keyspace.AtomicitySetting?
         for member in members
         where !["size_max", "evict", "changes", "scope"].contains(member.name) {
             let text = member.value.integer.map(String.init) ?? member.value.string ?? ""
@@ -195,10 +195,9 @@ extension AdminRouter {
         return .mode(mode)
     }
 
-    private func atomicity(_ text: String) throws(AdminError) -> Keyspace.Atomicity {
-        if text.uppercased() == "DEFAULT" { return .available }
-        guard let atomicity = Keyspace.Atomicity(rawValue: text.lowercased()) else {
-            throw .refused("'atomicity' must be strict, available or DEFAULT")
+    private func atomicity(_ text: String) throws(AdminError) -> Keyspace.AtomicitySetting {
+        guard let atomicity = Keyspace.AtomicitySetting(rawValue: text.lowercased()) else {
+            throw .refused("'atomicity' must be strict, majority, available or DEFAULT")
         }
         return atomicity
     }

@@ -23,8 +23,8 @@ public struct KeyspaceReport: Sendable {
     public var bounds: [BoundReport] = []
     public var regions = Regions()
     public var changePolicies: [ChangeStream.Policy] = []
-    /// Not in the JSON.
-    public var featureLevel = FeatureLevel.highest
+    /// Of the keys whose keyspace sets none.
+    public var atomicity = Keyspace.Atomicity.majority
 
     public init(
         epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
@@ -42,16 +42,16 @@ public struct KeyspaceReport: Sendable {
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
     ///                     "mode", "atomicity", "scope"}],
     ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`],
-    ///      "default_scope", "scope_change",
+    ///      "default_atomicity", "default_scope", "scope_change",
     ///      "changes": [{"prefix", "prefix_hex", "database", "retention_seconds"}]}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
     /// A keyspace's `n` is null where it is the cluster's; while `moving`, keys may not have it
     /// yet. `doubt` says what reads may miss, or is null. A keyspace's `mode` may be null too.
-    /// `mode_change` is `draining`, `handoff`, `comparing` or null. `atomicity` is `strict` or
-    /// null. `default_scope` is null in a cluster of one region, and a keyspace's `scope` where it
-    /// is the default. `w` may be `"EACH"`. `scope_change` is as in `RegionReport`.
+    /// `mode_change` is `draining`, `handoff`, `comparing` or null. `atomicity` is null for the
+    /// default. `default_scope` is null in a cluster of one region, and a keyspace's `scope`
+    /// where it is the default. `w` may be `"EACH"`. `scope_change` is as in `RegionReport`.
     /// A change policy for all keys has neither a prefix nor a database.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
@@ -65,6 +65,7 @@ public struct KeyspaceReport: Sendable {
             "linearizable_databases": .array(linearizableDatabases.map { .integer($0.index) }),
             "mode_change": modeChange.map { .string($0.name) } ?? .null,
             "bounds": .array(bounds.map(\.json)),
+            "default_atomicity": .string(atomicity.rawValue),
             "default_scope": regions.areSeveral ? .string(regions.defaultScope.name) : .null,
             "scope_change": regions.scopeChange.map { .string($0.stage.name) } ?? .null,
             "changes": .array(changePolicies.map(\.json)),
@@ -86,7 +87,8 @@ public struct KeyspaceReport: Sendable {
         numbers.w = keyspace.quorums.w?.count(of: n) ?? numbers.w
         members.append(JSON.Member("doubt", numbers.doubt(n: n).map(JSON.string) ?? .null))
         members.append(JSON.Member("mode", keyspace.mode.map { .string($0.rawValue) } ?? .null))
-        members.append(JSON.Member("atomicity", keyspace.atomicity == .strict ? "strict" : .null))
+        members.append(
+            JSON.Member("atomicity", keyspace.atomicity.map { .string($0.rawValue) } ?? .null))
         members.append(JSON.Member("scope", keyspace.scope.map { .string($0.name) } ?? .null))
         return .object(members)
     }

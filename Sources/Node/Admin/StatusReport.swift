@@ -125,6 +125,7 @@ public struct StatusReport: Sendable {
     /// Whether partitions go to other members.
     public var isMoving: Bool
     public var featureLevel: Int
+    public var atomicity = "majority"
     /// The state of the plan by which they do: see `PlanReport`.
     public var plan: String?
     public var waits: [WaitReport] = []
@@ -241,6 +242,7 @@ public struct StatusReport: Sendable {
                 "moving": .bool(isMoving),
                 "plan": plan.map(JSON.string) ?? nil,
                 "feature_level": .integer(featureLevel),
+                "atomicity": .string(atomicity),
                 "w_each": .bool(writesToEachRegion),
             ],
             "consensus": consensus.json,

@@ -10,7 +10,7 @@ extension Setting {
             default: "", isChangeable: true, "destination of scheduled backups",
             """
             A directory or s3://BUCKET/PREFIX. Set it on every node: one of them makes each backup,
-            and another takes over if that one is down. It needs feature level 4.
+            and another takes over if that one is down.
             """),
         Setting(
             .backups, "backup-period", \.backupPeriodSeconds, TimeSpan(.seconds, 1...31_536_000),

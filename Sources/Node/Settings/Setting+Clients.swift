@@ -55,8 +55,7 @@ extension Setting {
             """
             Limits a hash, set, sorted set, list or stream, in which each element counts its length
             plus about 128 bytes. It guards against runaway growth: a collection need not fit in
-            memory, but each of its replicas is on one node. Until the upgrade to feature level 4
-            is finalized, the limit is at most 320mb.
+            memory, but each of its replicas is on one node.
             """),
         Setting(
             .clients, "command-max", \.commandBytesMax, ByteSize(64 << 10...1 << 30),

@@ -97,13 +97,13 @@ extension Setting {
             cluster's value; `martletctl partitions` doubles it.
             """),
         Setting(
-            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...5)), default: "auto",
+            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...6)), default: "auto",
             agreement: .founded,
             "the feature level of a new cluster",
             """
             The feature level determines which formats a cluster uses. auto is the highest level
-            that this release supports. Use 4 if nodes of release 0.3.0 are to join, 3 for 0.2.0,
-            and 1 for 0.1.0.
+            that this release supports. Use 5 if nodes of release 0.4.0 are to join. A lower value
+            means 5.
             A cluster that is restored from a backup starts at no lower level than the backup's.
             For an existing cluster, see `martletctl upgrade`.
             """),

@@ -5,15 +5,15 @@ public import MartletRecords
 ///
 ///     key "format-version" in `.meta` → version (4, big-endian)
 ///
-/// It equals the highest feature level that the node has committed to. Opening a directory never
-/// raises it, so the previous release can open the directory until the upgrade is finalized.
+/// It equals the highest feature level that the node has committed to. It stays at the
+/// previous release's, which can therefore open the directory, until the upgrade is finalized.
 ///
 /// On disk. The record's place and shape never change, so that any build can say which it is.
 public enum FormatVersion {
     /// The version of a new directory.
     static let first: UInt32 = 1
     /// The highest version that this build opens.
-    public static let current: UInt32 = 5
+    public static let current: UInt32 = 6
     static let key = NodeFactKey.formatVersion
 
     /// Writes the version into a new database; refuses a database of a newer build.
@@ -58,7 +58,7 @@ public enum FormatVersion {
         batch.put(key, value, in: .meta)
     }
 
-    static func decode(_ bytes: [UInt8]) throws(StorageError) -> UInt32 {
+    public static func decode(_ bytes: [UInt8]) throws(StorageError) -> UInt32 {
         do throws(DecodingError) {
             var reader = ByteReader(bytes)
             let version = try reader.readBigEndian(UInt32.self)

@@ -119,10 +119,40 @@ extension RocksDBHandles {
         return number
     }
 
+    /// Reads facts of a closed database of any release. Changes nothing.
+    static func peek(_ keys: [[UInt8]], _ options: StorageOptions) throws(StorageError)
+        -> [[UInt8]?]
+    {
+        let cache = unsafe RocksDBOptions.makeCache(options)
+        defer { unsafe rocksdb_cache_destroy(cache) }
+        let all = unsafe RocksDBOptions(options, cache: cache)
+        // With a limit, SST files are opened only when they are read.
+        unsafe rocksdb_options_set_max_open_files(all.database, 20)
+        let (database, families) = unsafe try open(
+            options.directory, all, isReadOnly: true, upTo: .meta)
+        let reading = unsafe rocksdb_readoptions_create()
+        defer {
+            unsafe rocksdb_readoptions_destroy(reading)
+            unsafe families.forEach { unsafe rocksdb_column_family_handle_destroy($0) }
+            unsafe rocksdb_close(database)
+        }
+        return try keys.map { key throws(StorageError) in
+            var (size, status): (Int, StatusPointer) = (0, nil)
+            let value = unsafe rocksdb_get_cf(
+                database, reading, families[Family.meta.index], key.map(CChar.init(bitPattern:)),
+                key.count, &size, &status)
+            defer { unsafe rocksdb_free(value) }
+            if let status = unsafe RocksDBStatus(taking: status) { throw status.error }
+            return unsafe value.map { unsafe Array(UnsafeRawBufferPointer(start: $0, count: size)) }
+        }
+    }
+
     static func open(
-        _ directory: String, _ options: borrowing RocksDBOptions, isReadOnly: Bool = false
+        _ directory: String, _ options: borrowing RocksDBOptions, isReadOnly: Bool = false,
+        upTo last: Family = .trees
     ) throws(StorageError) -> (OpaquePointer, [OpaquePointer]) {
-        let names = unsafe Family.allCases.map { unsafe UnsafePointer(strdup($0.name)) }
+        let wanted = Family.allCases[...last.index]
+        let names = unsafe wanted.map { unsafe UnsafePointer(strdup($0.name)) }
         defer { unsafe names.forEach { unsafe free(UnsafeMutablePointer(mutating: $0)) } }
         let familyOptions = unsafe options.families.map { unsafe Optional($0) }
         var families = unsafe [OpaquePointer?](repeating: nil, count: names.count)
@@ -143,7 +173,7 @@ extension RocksDBHandles {
         }
         let handles = unsafe families.compactMap { unsafe $0 }
         // `WriteBatch` writes the raw value where RocksDB reads its id.
-        for family in Family.allCases {
+        for family in wanted {
             let id = unsafe rocksdb_column_family_handle_get_id(handles[family.index])
             invariant(id == family.rawValue, "family \(family.name) has id \(id) in \(directory)")
         }

@@ -106,6 +106,13 @@ public final class RocksDBStorage: StorageEngine {
             || DatabaseRecovery.isUnderWay(directory)
     }
 
+    /// Reads records of `.meta` without opening the database for writing.
+    public static func peek(_ keys: [[UInt8]], in directory: String) throws(StorageError)
+        -> [[UInt8]?]
+    {
+        try RocksDBHandles.peek(keys, StorageOptions(directory: directory))
+    }
+
     /// What may be written where the directory is, or is to be: it is made if need be.
     public static func freeBytes(for directory: String) throws(StorageError) -> UInt64 {
         try DataDirectory.create(directory)

@@ -21,7 +21,7 @@ struct Options: Sendable, Equatable {
     var wantsTrace = false
     var shrinks = false
     var isLong = false
-    var excusesRaces = true
+    var isOrderStrict = false
     var wantsJSON = false
     var wantsBugs = false
     /// Whether a pair of faults and actions that no run exercised is a failure.
@@ -64,10 +64,12 @@ struct Options: Sendable, Equatable {
                             histories are strictly serializable
           --queries         only run cluster-wide jobs under faults, and check their results
           --indexes         only run queries of secondary indexes under faults, and check them
+          --rounds          only delay, pause and cut at the steps of rounds on ordered keys
           --atomicity       only run transactions on strict keys under faults
           --regions         give every run two or three regions, and a WAN between them
           --long            make every run long: up to nine nodes, and many kinds of clients at once
-          --strict-order    do not excuse ordered commands that race while a node or link is out
+          --strict-order    check ordered keys like linearizable ones, the order of pipelines, and
+                            the delivery of jobs
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone; if a rule is broken, print its last events and the
@@ -140,7 +142,7 @@ struct Options: Sendable, Equatable {
         case "--trace": wantsTrace = true
         case "--shrink": shrinks = true
         case "--long": isLong = true
-        case "--strict-order": excusesRaces = false
+        case "--strict-order": isOrderStrict = true
         case "--json": wantsJSON = true
         case "--bugs": wantsBugs = true
         case _ where Self.emphases.contains(name): emphasis = name
@@ -227,14 +229,14 @@ extension Options {
     var spec: RunSpec {
         var spec = RunSpec(
             emphasis.flatMap { .init(rawValue: String($0.dropFirst(2))) }, isLong: isLong)
-        spec.excusesRaces = excusesRaces
+        spec.isOrderStrict = isOrderStrict
         return spec
     }
 
     /// The flags that a replay of one seed must repeat.
     var replayFlags: [String] {
         [
-            emphasis, isLong ? "--long" : nil, excusesRaces ? nil : "--strict-order",
+            emphasis, isLong ? "--long" : nil, isOrderStrict ? "--strict-order" : nil,
             unguidedSeeds.map { "--unguided \($0)" },
         ].compactMap(\.self)
     }

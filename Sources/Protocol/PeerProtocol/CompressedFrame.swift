@@ -1,8 +1,7 @@
 public import MartletEssentials
 internal import MartletHashing
 
-/// A frame's payload in compressed form. It is sent only between regions, which implies
-/// `FeatureLevel.regions`.
+/// A frame's payload in compressed form. It is sent only between regions.
 ///
 /// On the wire, as the payload of a frame. Never reuse a codec's number.
 ///

@@ -16,6 +16,7 @@ public struct ProposedWrite: Sendable, Equatable {
     /// Whether its coordinator is in doubt, and sends it again.
     public var isResent = false
     /// Whether the lock stays after the acceptance, for further writes.
+    /// Only release 0.4.0 sets it.
     public var keepsLock = false
     public var receipts: [Receipt] = []
 

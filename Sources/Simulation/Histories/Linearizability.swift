@@ -7,6 +7,11 @@ public struct Linearizability<State: Hashable> {
         let endNs: UInt64?
         /// The next state; nil if the operation's reply is impossible in this one.
         let apply: (State) -> State?
+        /// The indices of operations that start earlier and must take effect first, although they
+        /// overlap it.
+        public var predecessors: [Int] = []
+
+        public var isAcknowledged: Bool { endNs != nil }
 
         public init(startNs: UInt64, endNs: UInt64?, apply: @escaping (State) -> State?) {
             (self.startNs, self.endNs, self.apply) = (startNs, endNs, apply)
@@ -64,7 +69,10 @@ public struct Linearizability<State: Hashable> {
             for state in spontaneous(point.state) {
                 stack.append(Point(open: point.open, next: point.next, state: state))
             }
-            for position in point.open.reversed() {
+            for position in point.open.reversed()
+            where !self[position].predecessors.contains(where: { index in
+                point.open.contains { byStart[$0] == index }
+            }) {
                 guard let state = self[position].apply(point.state) else { continue }
                 let open = point.open.filter { $0 != position }
                 stack.append(Point(open: open, next: point.next, state: state))

@@ -14,7 +14,7 @@ import Testing
     }
 
     /// Five members, with a policy for `user:`.
-    private func cluster(n: Int = 3, level: FeatureLevel = .changeStream) throws -> Topology {
+    private func cluster(n: Int = 3) throws -> Topology {
         let members = (1...5).map {
             MemberDescription(
                 id: id($0),
@@ -22,7 +22,7 @@ import Testing
                 zone: "", weight: 100)
         }
         let founded = Topology.founded(
-            by: members[0], clusterID: id(0), n: n, partitions: 64, featureLevel: level)
+            by: members[0], clusterID: id(0), n: n, partitions: 64)
         return try make(
             [.setKeyspace(prefix: Self.prefix, Quorums()), policy(.keyspace(Self.prefix))],
             on: founded.joined(by: Array(members.dropFirst())))
@@ -46,8 +46,8 @@ import Testing
         #expect(before.taking(TopologyStep(from: before, to: after)) == after)
     }
 
-    @Test func `a policy needs its feature level, its keyspace and a valid retention`() throws {
-        #expect(throws: TopologyRefusal.self) { try cluster(level: .collections) }
+    @Test func `a policy needs its keyspace and a valid retention`() throws {
+
         for change in [policy(.keyspace([1])), policy(.everything, 366 * 86_400)] {
             #expect(throws: TopologyRefusal.self) { try make([change], on: cluster()) }
         }

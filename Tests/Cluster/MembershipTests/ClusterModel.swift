@@ -68,7 +68,7 @@ struct ClusterModel {
 
     mutating func propose(_ id: Int, _ change: TopologyChange, by index: Int = 1) {
         proposed.insert(id)
-        let id = ProposalID(rawValue: UInt64(id))
+        let id = ProposalID(joiningUpTo: .highest, random: UInt64(id))
         proposers[id] = index
         apply(.proposed(id, change))
     }
@@ -260,8 +260,10 @@ extension AuthorityEffect {
         case .requestLevel(let node, let request): "ask \(node) for level \(request.level)"
         case .append(let topology): "append epoch \(topology.epoch)"
         case .distribute(let topology, let node): "distribute epoch \(topology.epoch) to \(node)"
-        case .accept(let id, let topology): "accept \(id.rawValue) with epoch \(topology.epoch)"
-        case .refuse(let id, let reason, _): "refuse \(id.rawValue): \(reason)"
+        case .accept(let id, let topology):
+            "accept \(UInt32(truncatingIfNeeded: id.rawValue)) with epoch \(topology.epoch)"
+        case .refuse(let id, let reason, _):
+            "refuse \(UInt32(truncatingIfNeeded: id.rawValue)): \(reason)"
         }
     }
 }

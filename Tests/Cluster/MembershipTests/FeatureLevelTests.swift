@@ -19,11 +19,11 @@ import Testing
     // MARK: Formats
 
     @Test func `only a finalized topology has the new format`() throws {
-        let before = try clusterWithKeyspaces()
+        let before = try cluster(3, level: .initial)
         let after = try finalized(before)
         #expect(bytes(before.encode)[0] <= 9)
         #expect(bytes(after.encode)[0] == 10)
-        #expect(bytes(after.encode).suffix(4) == [1, 1, 1, FeatureLevel.highest.rawValue])
+        #expect(bytes(after.encode).suffix(7) == [2, 1, 1, FeatureLevel.highest.rawValue, 9, 1, 3])
         var reader = ByteReader(bytes(after.encode))
         #expect(try Topology(from: &reader) == after)
         #expect(after.fences == before.fences)
@@ -41,7 +41,7 @@ import Testing
     }
 
     @Test func `an unknown level or section is an error`() throws {
-        let head = bytes(try finalized(try cluster(1)).encode).dropLast(4)
+        let head = bytes(try finalized(try cluster(1)).encode).dropLast(7)
         let cases: [([UInt8], String)] = [
             ([1, 1, 1, 200], "feature level 200"), ([2, 1, 1, 2, 200, 0], "topology section 200"),
             ([2, 1, 1, 2, 1, 1, 2], "order of sections"), ([0], "no sections"),
@@ -64,7 +64,7 @@ import Testing
 
     @Test func `refusals say what to do, and fit into a handshake`() throws {
         let refusal = #expect(throws: TopologyRefusal.self) {
-            try cluster(1).require(.highest, for: "ACL SETUSER")
+            try cluster(1).applying(.setAtomicity(.majority), clusterIsEmpty: true)
         }
         #expect(refusal?.description.contains("'martletctl upgrade finalize'") == true)
         let future = FeatureLevel(rawValue: 100)...FeatureLevel(rawValue: 101)
@@ -76,7 +76,36 @@ import Testing
         #expect(FeatureLevel.initial.refusal(ofNodeSupporting: FeatureLevel.supported) == nil)
     }
 
+    // MARK: Atomicity
+
+    @Test func `only a new cluster needs majorities by default`() throws {
+        let upgraded = try finalized(try cluster(3))
+        #expect(try cluster(3, level: .highest).atomicity == .majority)
+        #expect(upgraded.atomicity == .available)
+        let restored = Topology.founded(
+            by: description(9), clusterID: clusterID, n: 3, partitions: 64, after: upgraded)
+        #expect(restored.atomicity == .available)
+
+        let changed = try upgraded.applying(.setAtomicity(.majority), clusterIsEmpty: false)
+        var reader = ByteReader(bytes(TopologyStep(from: upgraded, to: changed).encode))
+        #expect(upgraded.taking(try TopologyStep(from: &reader))?.atomicity == .majority)
+        #expect(throws: TopologyRefusal.self) {
+            try upgraded.applying(.setAtomicity(.strict), clusterIsEmpty: false)
+        }
+    }
+
     // MARK: Finalization
+
+    @Test func `a leader records the lowest level first, and asks nobody`() throws {
+        let old = try cluster(3, level: .initial)
+        var authority = TopologyAuthority(topology: old, node: node(1), term: 1)
+        var effects: [AuthorityEffect] = []
+        authority.apply(.proposed(Self.id, .deleteUsers([[1]])), now: at(0), into: &effects)
+        #expect(effects == [.append(try old.applying(.finalize(.lowest), clusterIsEmpty: false))])
+        #expect(
+            FeatureLevel.initial.refusal(ofNodeSupporting: .initial...FeatureLevel(rawValue: 4))
+                != nil)
+    }
 
     private struct Leader {
         var authority: TopologyAuthority

@@ -20,9 +20,11 @@ func addresses(_ index: Int) -> MemberAddresses {
 let clusterID = UniqueID(high: 0xC1, low: 0x05)
 
 /// A cluster of members 1 to `count`, all joined while it was empty.
-func cluster(_ count: Int, n: Int = 3, partitions: Int = 64) throws -> Topology {
+func cluster(_ count: Int, n: Int = 3, partitions: Int = 64, level: FeatureLevel = .lowest) throws
+    -> Topology
+{
     var topology = Topology.founded(
-        by: description(1), clusterID: clusterID, n: n, partitions: partitions)
+        by: description(1), clusterID: clusterID, n: n, partitions: partitions, featureLevel: level)
     for index in 2..<max(2, count + 1) {
         topology = try topology.applying(.join(description(index)), clusterIsEmpty: true)
     }
@@ -30,8 +32,8 @@ func cluster(_ count: Int, n: Int = 3, partitions: Int = 64) throws -> Topology 
 }
 
 /// Three members and two keyspaces.
-func clusterWithKeyspaces() throws -> Topology {
-    try cluster(3)
+func clusterWithKeyspaces(level: FeatureLevel = .lowest) throws -> Topology {
+    try cluster(3, level: level)
         .applying(
             .setKeyspace(prefix: Array("b:".utf8), quorums(w: .all, pw: .quorum)),
             clusterIsEmpty: false

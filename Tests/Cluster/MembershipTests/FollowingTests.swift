@@ -7,10 +7,10 @@ import Testing
 @Suite struct FollowingTests {
     private let id = Array("a1".utf8)
 
-    private func cluster(at level: FeatureLevel = .following, _ changes: TopologyChange...) throws
+    private func cluster(_ changes: TopologyChange...) throws
         -> Topology
     {
-        try ([.finalize(level)] + changes).reduce(clusterWithKeyspaces()) {
+        try ([.finalize(.highest)] + changes).reduce(clusterWithKeyspaces()) {
             try $0.applying($1, clusterIsEmpty: false)
         }
     }
@@ -44,8 +44,8 @@ import Testing
         #expect(!restored.isFollowing)
     }
 
-    @Test func `it needs its feature level and a valid ID`() {
-        #expect(throws: TopologyRefusal.self) { try cluster(at: .collections, .startFollowing(id)) }
+    @Test func `it needs a valid ID`() {
+
         for text in ["", "a:b", "a\r\n"] {
             #expect(throws: TopologyRefusal.self) { try cluster(.startFollowing(Array(text.utf8))) }
         }

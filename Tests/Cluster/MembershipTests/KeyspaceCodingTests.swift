@@ -24,7 +24,7 @@ import Testing
     }
 
     @Test func `the format is fixed`() throws {
-        let with = bytes(of: try clusterWithKeyspaces())
+        let with = bytes(of: try clusterWithKeyspaces(level: .initial))
         #expect(with[0] == 5)
         let start = try start(in: with)
         var rest = with
@@ -35,18 +35,18 @@ import Testing
         rest[0] = 2
         // The last byte of the epoch: two changes have made the keyspaces.
         rest[24] -= 2
-        #expect(rest == bytes(of: try cluster(3)))
+        #expect(rest == bytes(of: try cluster(3, level: .initial)))
     }
 
     @Test func `a topology of a release without keyspaces is read, and has none`() throws {
-        let old = bytes(of: try cluster(2))
+        let old = bytes(of: try cluster(2, level: .initial))
         #expect(old[0] == 2)
         var reader = ByteReader(old)
         #expect(try Topology(from: &reader).keyspaces.isEmpty)
     }
 
     @Test func `what was written is read`() throws {
-        let topology = try clusterWithKeyspaces()
+        let topology = try clusterWithKeyspaces(level: .initial)
         var reader = ByteReader(bytes(of: topology))
         let read = try Topology(from: &reader)
         #expect(read == topology)
@@ -63,7 +63,7 @@ import Testing
     func `keyspaces that cannot be are refused`(
         offset: Int, byte: UInt8, defect: String?
     ) throws {
-        var bytes = bytes(of: try clusterWithKeyspaces())
+        var bytes = bytes(of: try clusterWithKeyspaces(level: .initial))
         bytes[try start(in: bytes) + offset] = byte
         var reader = ByteReader(bytes)
         let error = #expect(throws: DecodingError.self) {

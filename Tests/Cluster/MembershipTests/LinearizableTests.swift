@@ -8,7 +8,7 @@ import Testing
     private let prefix = Array("lock:".utf8)
 
     private func cluster() throws -> Topology {
-        try clusterWithKeyspaces().applying(.finalize(.linearizableMode), clusterIsEmpty: true)
+        try clusterWithKeyspaces().applying(.finalize(.highest), clusterIsEmpty: true)
     }
 
     private func setting(_ mode: ConsistencyMode, in topology: Topology) throws -> Topology {

@@ -20,7 +20,7 @@ import Testing
     /// Members 1 to 4 store the data in "eu"; 5 to 7 wait in "us", and 8 is a witness.
     private func beforeAdding() throws -> Walk {
         var topology = Topology.founded(
-            by: description(1), clusterID: clusterID, n: 3, partitions: 64, featureLevel: .regions)
+            by: description(1), clusterID: clusterID, n: 3, partitions: 64)
         for index in 2...4 {
             topology = try topology.applying(.join(description(index)), clusterIsEmpty: true)
         }
@@ -153,7 +153,7 @@ import Testing
             (.setKeyspace(prefix: queue, quorums(), n: .number(2)), two, "its own n"),
             (.setKeyspace(prefix: queue, quorums(r: .each)), two, "only 'w' can be EACH"),
             (.replace(description(1).id, by: description(5).id), two, "the same region"),
-            (.join(member(9, in: "us")), try cluster(3), "needs feature level 4"),
+
         ]
         for (change, topology, reason) in cases {
             #expect(refusal(of: change, by: topology).contains(reason), "\(change)")

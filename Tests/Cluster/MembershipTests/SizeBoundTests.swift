@@ -7,10 +7,10 @@ import Testing
 @Suite struct SizeBoundTests {
     private let cache = TopologyChange.setBound(.init(.database(.zero), sizeMax: 100, evicts: true))
 
-    private func cluster(at level: FeatureLevel = .sizeBounds, _ changes: TopologyChange...) throws
+    private func cluster(_ changes: TopologyChange...) throws
         -> Topology
     {
-        try ([.finalize(level)] + changes).reduce(clusterWithKeyspaces()) {
+        try ([.finalize(.highest)] + changes).reduce(clusterWithKeyspaces()) {
             try $0.applying($1, clusterIsEmpty: false)
         }
     }
@@ -26,8 +26,8 @@ import Testing
         #expect(try Topology(from: &reader) == topology)
     }
 
-    @Test func `a bound needs its feature level, a size and a keyspace`() {
-        #expect(throws: TopologyRefusal.self) { try cluster(at: .collections, cache) }
+    @Test func `a bound needs a size and a keyspace`() {
+
         for update in [
             SizeBound.Update(.database(.zero), evicts: true), .init(.keyspace([1]), sizeMax: 1),
         ] {

@@ -4,7 +4,7 @@ import MartletPlacement
 import Testing
 
 @Suite struct TopologyAuthorityTests {
-    private static let id = ProposalID(rawValue: 1)
+    private static let id = ProposalID(joiningUpTo: .highest, random: 1)
 
     private func apply(
         _ event: AuthorityEvent, to authority: inout TopologyAuthority, at seconds: Double = 0
@@ -61,7 +61,8 @@ import Testing
         var (authority, first) = try joining()
         _ = apply(.ticked, to: &authority, at: 2)
         let effects = apply(
-            .proposed(ProposalID(rawValue: 2), .join(description(4))), to: &authority, at: 2)
+            .proposed(ProposalID(joiningUpTo: .highest, random: 2), .join(description(4))),
+            to: &authority, at: 2)
         let second = try #require(preparations(in: effects).first)
         #expect(second.epoch == first.epoch)
         #expect(second.attempt > first.attempt)
@@ -149,15 +150,16 @@ import Testing
     @Test func `the queue is bounded`() throws {
         var (authority, _) = try joining()
         for number in 1...TopologyAuthority.proposalsMax {
-            let id = ProposalID(rawValue: UInt64(100 + number))
+            let id = ProposalID(joiningUpTo: .highest, random: UInt64(100 + number))
             #expect(apply(.proposed(id, .flush(stamp: 1)), to: &authority) == [])
         }
         let effects = apply(
-            .proposed(ProposalID(rawValue: 99), .flush(stamp: 1)), to: &authority)
+            .proposed(ProposalID(joiningUpTo: .highest, random: 99), .flush(stamp: 1)),
+            to: &authority)
         #expect(
             effects == [
                 .refuse(
-                    ProposalID(rawValue: 99),
+                    ProposalID(joiningUpTo: .highest, random: 99),
                     reason: "64 topology changes are pending: try again later",
                     isFinal: false)
             ])
@@ -173,7 +175,7 @@ import Testing
     @Test func `a proposal that is made again while it is treated is treated once`() throws {
         var (authority, _) = try joining()
         #expect(apply(.proposed(Self.id, .join(description(4))), to: &authority) == [])
-        let other = ProposalID(rawValue: 2)
+        let other = ProposalID(joiningUpTo: .highest, random: 2)
         #expect(apply(.proposed(other, .flush(stamp: 1)), to: &authority) == [])
         #expect(apply(.proposed(other, .flush(stamp: 1)), to: &authority) == [])
         let effects = apply(.deposed(reason: "gone"), to: &authority)
@@ -193,7 +195,7 @@ import Testing
             return
         }
         _ = apply(.committed(flushed), to: &authority)
-        let again = ProposalID(rawValue: 2)
+        let again = ProposalID(joiningUpTo: .highest, random: 2)
         #expect(
             apply(.proposed(again, .join(description(3))), to: &authority)
                 == [.accept(again, flushed)])
@@ -240,7 +242,9 @@ import Testing
         #expect(
             apply(.declined(reason: "full"), to: &authority)
                 == [.refuse(Self.id, reason: "full", isFinal: false)])
-        let next = apply(.proposed(ProposalID(rawValue: 2), .flush(stamp: 9)), to: &authority)
+        let next = apply(
+            .proposed(ProposalID(joiningUpTo: .highest, random: 2), .flush(stamp: 9)),
+            to: &authority)
         #expect(next.count == 1)
     }
 
@@ -321,7 +325,9 @@ import Testing
         let join = TopologyChange.join(description(4))
         let asked = (1...3).map { AuthorityEffect.inquire(node($0)) }
         #expect(
-            apply(.proposed(ProposalID(rawValue: 2), join), to: &authority, at: 2) == asked)
+            apply(
+                .proposed(ProposalID(joiningUpTo: .highest, random: 2), join), to: &authority, at: 2
+            ) == asked)
         _ = apply(.ticked, to: &authority, at: 4)
         let flushed = try cluster(3).applying(.flush(stamp: 9), clusterIsEmpty: false)
         #expect(
@@ -331,7 +337,8 @@ import Testing
         for number in 2...3 {
             _ = apply(.adopted(by: node(number), epoch: 4), to: &authority, at: 4)
         }
-        let effects = apply(.proposed(ProposalID(rawValue: 3), join), to: &authority, at: 4)
+        let effects = apply(
+            .proposed(ProposalID(joiningUpTo: .highest, random: 3), join), to: &authority, at: 4)
         #expect(preparations(in: effects).count == 3)
     }
 

@@ -16,7 +16,8 @@ import Testing
             addresses: MemberAddresses(peer: "h:1", client: "h:2", admin: "h:3"), zone: "z",
             weight: 300)
         let topology = try Topology.founded(
-            by: member, clusterID: UniqueID(high: 0xAABB, low: 0xCCDD), n: 3, partitions: 64
+            by: member, clusterID: UniqueID(high: 0xAABB, low: 0xCCDD), n: 3, partitions: 64,
+            featureLevel: .initial
         ).applying(.flush(stamp: 0x0506), clusterIsEmpty: false)
         let head: [UInt8] = [
             2,  // version
@@ -47,14 +48,16 @@ import Testing
     }
 
     @Test func `a newer version is refused`() throws {
-        var bytes = bytes(of: try cluster(2))
+        var bytes = bytes(of: try cluster(2, level: .initial))
         bytes[0] = 11
         var reader = ByteReader(bytes)
         #expect(throws: DecodingError.unknownVersion(11)) { try Topology(from: &reader) }
     }
 
     @Test func `who is lost is written down, with keyspaces and without`() throws {
-        for topology in [try cluster(3), try clusterWithKeyspaces()] {
+        for topology in [
+            try cluster(3, level: .initial), try clusterWithKeyspaces(level: .initial),
+        ] {
             let recovered = topology.recovered(without: [node(2), node(3)], epoch: 1 << 32)
             let bytes = bytes(of: recovered)
             #expect(bytes[0] == 4)
@@ -67,9 +70,10 @@ import Testing
     }
 
     @Test func `bytes cut short are refused`() throws {
-        let planned = try cluster(3).applying(.join(description(4)), clusterIsEmpty: false)
+        let planned = try cluster(3, level: .initial).applying(
+            .join(description(4)), clusterIsEmpty: false)
         let moving = try #require(planned.movingOn { _ in nil })
-        for bytes in [try clusterWithKeyspaces(), moving].map({ bytes(of: $0) }) {
+        for bytes in [try clusterWithKeyspaces(level: .initial), moving].map({ bytes(of: $0) }) {
             for size in bytes.indices {
                 var reader = ByteReader(bytes, in: 0..<size)
                 #expect(throws: DecodingError.self) { try Topology(from: &reader) }
@@ -81,7 +85,7 @@ import Testing
         (17, "epoch"), (25, "n"), (27, "next number"),
     ])
     func `a broken invariant is refused`(offset: Int, defect: String) throws {
-        var bytes = bytes(of: try cluster(3))
+        var bytes = bytes(of: try cluster(3, level: .initial))
         let end = offset == 17 ? 25 : offset + 1
         for index in offset..<end { bytes[index] = 0 }
         var reader = ByteReader(bytes)
@@ -89,7 +93,7 @@ import Testing
     }
 
     @Test func `damaged bytes never crash`() throws {
-        let bytes = bytes(of: try clusterWithKeyspaces())
+        let bytes = bytes(of: try clusterWithKeyspaces(level: .initial))
         var random = SeededRandom(seed: 3)
         for _ in 0..<2000 {
             var damaged = bytes

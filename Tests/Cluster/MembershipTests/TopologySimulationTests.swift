@@ -36,7 +36,7 @@ import Testing
         #expect(model.committed.keys.sorted() == Array(first...newest.epoch))
         // Nobody waits for ever.
         for step in 0..<Self.steps where !restarts && model.proposed.contains(step) {
-            #expect(model.answers[ProposalID(rawValue: UInt64(step))] != nil)
+            #expect(model.answers[ProposalID(joiningUpTo: .highest, random: UInt64(step))] != nil)
         }
     }
 

@@ -8,17 +8,8 @@ import Testing
     }
 
     private func finalized(_ changes: TopologyChange...) throws -> Topology {
-        try ([.finalize(.topologySections)] + changes).reduce(try cluster(3)) {
+        try ([.finalize(.lowest)] + changes).reduce(try cluster(3)) {
             try $0.applying($1, clusterIsEmpty: false)
-        }
-    }
-
-    @Test func `users need feature level 2`() throws {
-        let old = try cluster(1)
-        for change in [set(1, 1), .deleteUsers([[1]])] {
-            #expect(throws: TopologyRefusal.self) {
-                try old.applying(change, clusterIsEmpty: false)
-            }
         }
     }
 

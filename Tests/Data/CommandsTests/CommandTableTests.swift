@@ -136,7 +136,11 @@ import Testing
                 let theirs = try redis.answer(words(command))
                 // The descriptions of the newer commands are in our own words.
                 let isOwn =
-                    spec.needsCollections || [.pubsub, .scripting].contains(spec.group)
+                    [
+                        .pubsub, .scripting, .hash, .set, .sortedSet, .list, .hyperloglog, .geo,
+                        .stream,
+                    ].contains(spec.group)
+                    || ["sort", "sort_ro", "move", "restore-asking"].contains(name)
                     || ownSubcommands.contains(name)
                 let prose =
                     isOwn ? ["summary", "complexity", "replaced_by", "notes"] : []

@@ -126,19 +126,6 @@ import Testing
             """)
     }
 
-    @Test(arguments: [
-        ("DELEX k", true), ("XACKDEL s g IDS 1 1", true), ("SET k v IFNE w", true),
-        ("XREADGROUP GROUP g c CLAIM 1 STREAMS s >", true), ("INCR k", false),
-        ("MSETEX 2 a 1 b 2 EX 5", true), ("MSETNX a 1 b 2", false),
-    ])
-    func `DCALL does not hide that a command needs the feature level`(line: String, isRecent: Bool)
-    {
-        for prefix in ["", "DCALL W 1 DO ", "DCALL ONCE t UNTIL 4102444800000 DO "] {
-            let words = (prefix + line).split(separator: " ").map { Array($0.utf8) }
-            #expect(Invocation.interpret(arguments: words).isRecent == isRecent, "\(prefix)")
-        }
-    }
-
     @Test mutating func `ranks have scores, and bit ranges are checked first`() {
         expect(
             """

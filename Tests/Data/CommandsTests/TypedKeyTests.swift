@@ -68,7 +68,7 @@ import Testing
 
     @Test func `a watched key changes by a flush only if it had a value`() {
         func version(_ object: Object, flush: UInt64) -> Int64 {
-            WatchVersion.of(object, flushStamp: flush, nowMs: 1, tagsAbsent: true)
+            WatchVersion.of(object, flushStamp: flush, nowMs: 1)
         }
         var states = [Object()]
         for mutation in [Mutation.edit(.set([.add([1])])), .delete] {

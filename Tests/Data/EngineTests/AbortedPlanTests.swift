@@ -27,7 +27,7 @@ import Testing
         throws
     {
         var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
-        (options.featureLevel, options.control.settleNs) = (.highest, 0)
+        (options.mode, options.control.settleNs) = (.ordered, 0)
         options.profile = FaultProfile(
             messageMs: 3, passMs: 1, loadMs: 0, syncMs: 3, keepsOrder: true)
         let cluster = try Cluster(options)

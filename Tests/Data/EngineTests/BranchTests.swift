@@ -13,7 +13,7 @@ import Testing
 @Suite struct BranchTests {
     @Test func `branches survive a change that only reorders their replicas`() throws {
         var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
-        (options.nodes, options.n, options.featureLevel) = (3, 3, .orderedMode)
+        (options.nodes, options.n, options.mode) = (3, 3, .ordered)
         let cluster = try Cluster(options)
         cluster.submit("SET filler 1", at: 1)
         cluster.wait(ms: 3000)

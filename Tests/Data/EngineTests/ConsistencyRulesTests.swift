@@ -55,7 +55,7 @@ import Testing
 
     @Test func `a scan reads a majority wherever a key can be linearizable`() throws {
         let topology = try Self.topology
-            .applying(.finalize(.linearizableMode), clusterIsEmpty: true)
+            .applying(.finalize(.highest), clusterIsEmpty: true)
             .applying(
                 .setKeyspace(prefix: Array("l:".utf8), Quorums(), mode: .mode(.linearizable)),
                 clusterIsEmpty: true)

@@ -7,7 +7,7 @@ import Testing
 @testable import MartletEngine
 @testable import MartletSimulator
 
-/// Collections that feature level 3 has stored as a record per cell, after finalization. Pages and
+/// Collections that feature level 3 has stored as a record per cell, after an upgrade. Pages and
 /// steps are so small that the conversion takes many ticks.
 @Suite struct ConversionTests {
     /// The commands for the key `k`, between semicolons.
@@ -59,7 +59,7 @@ import Testing
 
     init() throws {
         nodes = try SessionCluster {
-            ($0.builds, $0.featureLevel) = ([.highest, .highest, .highest], .collections)
+            $0.usesPages = false
             ($0.bounds.inlineCells, $0.cacheBytesMax) = (4, 16 << 20)
         }
     }
@@ -78,26 +78,19 @@ import Testing
         }
     }
 
-    /// - Parameter restarts: whether a load begins the conversion, rather than a write.
-    @Test(arguments: samples, [false, true])
-    func `a collection is served while it converts, and is whole afterwards`(
-        sample: Sample, restarts: Bool
-    ) throws {
+    @Test(arguments: samples)
+    func `a collection is served while it converts, and is whole afterwards`(sample: Sample) throws
+    {
         let cluster = nodes.cluster
         _ = try ask(sample.fill, at: 1)
         cluster.wait(ms: 1000)
         let contents = try ask(sample.reads, at: 2)
-        cluster.governance.propose(.finalize(.highest), at: 2)
-        cluster.wait(ms: 2000)
-        try #require(cluster.nodes.allSatisfy { $0.disk.facts.topology?.featureLevel == .highest })
         #expect(pagedCount == 0)
 
-        if restarts {
-            nodes.restartAll()
-            #expect(try ask(sample.reads, at: 3) == contents)
-        }
+        cluster.options.usesPages = true
+        nodes.restartAll()
+        #expect(try ask(sample.reads, at: 3) == contents)
         _ = try ask(sample.add, at: 1)
-        if !restarts { #expect(pagedCount == 0, "the write has waited for the conversion") }
         let grown = try ask(sample.reads, at: 2)
         #expect(grown != contents)
         for round in 0..<120 where pagedCount < 3 {

@@ -14,7 +14,9 @@ import Testing
     private let primaries: [Int]
 
     init() throws {
-        test = try SessionCluster(nodes: 5) { $0.announcesSpace = true }
+        test = try SessionCluster(nodes: 5) {
+            ($0.announcesSpace, $0.atomicity) = (true, .available)
+        }
         primaries = test.replicas("k")
         try test.ask("SET k 1")
     }
@@ -40,13 +42,13 @@ import Testing
         #expect(try sloppyCount() == 1)
     }
 
-    @Test func `a strict key then refuses the commands that depend on its value`() throws {
+    @Test func `a strict key then refuses its commands`() throws {
         test.setKeyspace("k", .strict)
         crash(primaries.suffix(2))
-        for command in ["INCR k", "SET k 2 NX", "CONSISTENCY R ONE W ONE; INCR k"] {
+        for command in ["INCR k", "SET k 2 NX", "GET k", "CONSISTENCY R ONE W ONE; INCR k"] {
             #expect(try ask(command).errorLine?.outcome == .notDone, "\(command)")
         }
-        #expect(try ask("GET k") == .bulk("1"))
+        #expect(try ask("CONSISTENCY R ONE; GET k") == .bulk("1"))
     }
 
     @Test func `beyond the majority a fallback still replaces a primary that is gone`() throws {

@@ -44,31 +44,22 @@ import Testing
         try expectJobsInOrder(queue)
     }
 
-    /// Nothing announces that the arbiter lags, so only its own knowledge keeps the pops apart.
-    @Test(arguments: [(false, FeatureLevel.highest), (false, .fourth), (true, .fourth)])
-    func `workers that race get different jobs from a lagging arbiter`(
-        hasBug: Bool, level: FeatureLevel
-    ) throws {
-        let jobs = try injecting(hasBug ? .trustsLaggingArbiter : nil) {
-            let queue = try QueueCluster(nodes: 3) {
-                ($0.comparesTrees, $0.featureLevel) = (false, level)
-            }
-            try queue.letFallBehind(queue.primaries[0], through: queue.primaries[1])
-            let workers = try queue.primaries.suffix(2).map {
-                try queue.test.send("LPOP q", at: $0)
-            }
-            var jobs: [String] = []
-            for _ in 0..<600 {
-                queue.cluster.wait(ms: 1)
-                for worker in workers where worker.openCount == 0 {
-                    jobs += worker.answered.flatMap(\.reply.strings)
-                    try queue.test.send("LPOP q", on: worker)
-                }
-            }
-            return jobs
+    /// Nothing announces that the first replica lags.
+    @Test func `workers that race get different jobs from a lagging replica`() throws {
+        let queue = try QueueCluster(nodes: 3) { $0.comparesTrees = false }
+        try queue.letFallBehind(queue.primaries[0], through: queue.primaries[1])
+        let workers = try queue.primaries.suffix(2).map {
+            try queue.test.send("LPOP q", at: $0)
         }
-        #expect(jobs.count > 20)
-        #expect((Set(jobs).count < jobs.count) == hasBug)
+        var jobs: [String] = []
+        for _ in 0..<600 {
+            queue.cluster.wait(ms: 1)
+            for worker in workers where worker.openCount == 0 {
+                jobs += worker.answered.flatMap(\.reply.strings)
+                try queue.test.send("LPOP q", on: worker)
+            }
+        }
+        #expect(jobs.count > 20 && Set(jobs).count == jobs.count)
     }
 
     @Test func `a node has caught up only once it has the queue`() throws {

@@ -14,7 +14,7 @@ import Testing
 
     private func makeCluster(nodes: Int) throws -> Cluster {
         var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
-        (options.nodes, options.featureLevel) = (nodes, .fileStreaming)
+        (options.nodes, options.mode) = (nodes, .ordered)
         options.consistency = Consistency(r: 2, w: 2, timeoutMs: 1000)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)

@@ -107,7 +107,7 @@ import Testing
         }
         for connection in connections {
             let replies = connection.answered.filter { $0.tag == 1 }.map(\.reply)
-            #expect(replies.count > 2)
+            #expect(replies.count > 1)
             let expected = replies.indices.map { index in
                 Reply.array([.integer(Int64(index + 1)), .integer(1), .ok, .bulk("\(index + 1)")])
             }

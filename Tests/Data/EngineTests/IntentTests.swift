@@ -109,7 +109,7 @@ import Testing
     }
 
     @Test func `a commit without a majority for its decision is counted`() throws {
-        let test = try SessionCluster(nodes: 5)
+        let test = try SessionCluster(nodes: 5) { $0.atomicity = .available }
         let nodes = test.replicas("{a}")
         for node in nodes.suffix(2) { test.cluster.crash(node, losesPower: false) }
         test.cluster.wait(ms: 100)
@@ -117,10 +117,12 @@ import Testing
         #expect(try test.statistics(nodes[0]).fallbacks == [.noDecision: 1])
     }
 
-    @Test(arguments: [Keyspace.Atomicity.strict, .available])
-    func `without its decision a strict key stays blocked, and another continues and is counted`(
-        atomicity: Keyspace.Atomicity
-    ) throws {
+    @Test(arguments: [Keyspace.AtomicitySetting.strict, .majority, .available])
+    func
+        `without its decision a key stays blocked, unless its atomicity is available`(
+            atomicity: Keyspace.AtomicitySetting
+        ) throws
+    {
         let test = try SessionCluster(nodes: 5)
         test.setKeyspace("k", atomicity)
         let other = "k0"
@@ -139,16 +141,16 @@ import Testing
         test.cluster.wait(ms: 6000)
         #expect(
             try test.ask("GET \(other)", at: up[0]).errorLine?.code
-                == (atomicity == .strict ? "NOQUORUM" : nil))
-        #expect(try test.plane(up[0]).counters.bypassedIntents == (atomicity == .strict ? 0 : 1))
+                == (atomicity == .available ? nil : "NOQUORUM"))
+        #expect(try test.plane(up[0]).counters.bypassedIntents == (atomicity == .available ? 1 : 0))
         for node in down { test.cluster.start(node) }
         test.cluster.wait(ms: 5000)
         #expect(try test.ask("MGET \(first) \(other)") == .array([.null, .null]))
         #expect(!test.cluster.hasTransactions)
     }
 
-    @Test func `strict keys are refused where others run key by key`() throws {
-        let test = try SessionCluster(nodes: 5)
+    @Test func `strict keys are refused where others go on`() throws {
+        let test = try SessionCluster(nodes: 5) { $0.atomicity = .available }
         test.setKeyspace("s", .strict)
         let nodes = test.replicas("{a}")
         for node in nodes.suffix(2) { test.cluster.crash(node, losesPower: false) }
@@ -160,7 +162,7 @@ import Testing
             #expect(try test.ask(text, at: nodes[0]).errorLine?.outcome == .notDone)
         }
         #expect(try test.ask("MSET t{a} 1 u{a} 1", at: nodes[0]) == .ok)
-        #expect(try test.statistics(nodes[0]).fallbacks == [.noQuorum: 1])
+        #expect(try test.statistics(nodes[0]).fallbacks == [.noDecision: 1])
     }
 
     @Test func `a transaction needs no replicas but those of its keys`() throws {
@@ -186,10 +188,10 @@ import Testing
             var id = TransactionID(driver: node, run: serial, serial: 1)
             id.decisionSlot = 0
             let claim = TransactionClaim(id: id, leaseMs: 3000, mayWrite: true, mayWait: true)
-            let mode = LockMode(isExclusive: isExclusive, Arbiters(node), claim: claim)
-            let endNs = KeyLocks.leaseEndNs(of: mode, timeoutMs: 60_000, now)
+            let mode = isExclusive ? LockMode(sinceNs: 1, claim: claim) : .shared(claim)
             _ = locks.add(
-                .init(owner: .init(round: serial, link: nil), mode: mode, expiresNs: endNs), on: key
+                .init(owner: .init(round: serial, link: nil), mode: mode, timeoutMs: 60_000, now),
+                on: key
             )
             if serial == 1 { _ = locks.grant(on: key, now) }
         }

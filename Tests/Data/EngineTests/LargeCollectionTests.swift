@@ -1,6 +1,7 @@
 import MartletCommands
 import MartletMembership
 import MartletObjects
+import MartletPlacement
 import MartletRESP
 import MartletRecords
 import Testing
@@ -15,7 +16,7 @@ import Testing
 
     init() throws {
         var options = Cluster.Options()
-        (options.featureLevel, options.cacheBytesMax) = (.collections, 16 << 20)
+        (options.mode, options.cacheBytesMax) = (.ordered, 16 << 20)
         cluster = try Cluster(options)
         let members = (0..<5000).map { "member\($0)" }.joined(separator: " ")
         #expect(ask("SADD big " + members, at: 1) == .integer(5000))

@@ -2,23 +2,22 @@ import MartletControlPlane
 import MartletEssentials
 import MartletInjection
 import MartletMembership
+import MartletPlacement
 import MartletRESP
 import Testing
 
 @testable import MartletEngine
 @testable import MartletSimulator
 
-/// Races on `ordered` keys that random runs seldom produce. With its injected bug, each test must
+/// Races that random runs seldom produce. With its injected bug, each test must
 /// see a history that is not linearizable.
 @Suite struct LockRaceTests {
     /// Node 3 has missed a write with a later timestamp, which hides its own `SET` until the other
     /// replicas have reported that write.
     @Test(arguments: [InjectedBug?.none, .locksBesideOverwrites])
-    func `GETSET does not discard a SET that is in flight`(bug: InjectedBug?) throws {
+    func `a script does not discard a SET that is in flight`(bug: InjectedBug?) throws {
         try injecting(bug) {
-            var options = ClusterOptions()
-            options.featureLevel = .fourth
-            let cluster = try Cluster(options)
+            let cluster = try Cluster(ClusterOptions(mode: .available))
             cluster.settle()
             cluster[2].hiddenSkewMs = 300
             cluster.network.rules[.init(from: 2, to: 3)] = .lose
@@ -29,30 +28,25 @@ import Testing
             cluster.settle()
             let delayed = ways.flatMap { cluster.network.takeHeld($0) }
             cluster.network.rules = [:]
-            let exchange = cluster.submit("GETSET k third", at: 1)
+            let script = try #require(cluster.connect(to: 1, loop: 0, isObserved: false))
+            cluster.send([["EVAL", "GETSET k third", "1", "k"]], on: script) { _ in }
             cluster.wait(ms: 10)
             for envelope in delayed { cluster.mail.planArrival(envelope) }
             cluster.wait(ms: 100)
             #expect(cluster.clients[set].reply == .ok)
             #expect(cluster.ask("GET k", at: 1) == .bulk("third"))
-            #expect(cluster.clients[exchange].reply == .bulk(bug == .none ? "second" : "first"))
+            #expect(script.answered.first?.reply.strings == [bug == .none ? "second" : "first"])
         }
     }
 
-    /// From feature level 4 on, replicas refuse locks without a common arbiter. That masks the bug.
-    @Test(arguments: [InjectedBug?.none, .locksOneArbiter], [FeatureLevel.orderedMode, .highest])
-    func `increments get distinct replies while the arbiter leaves`(
-        bug: InjectedBug?, level: FeatureLevel
-    ) throws {
-        try injecting(bug) {
-            let hasDuplicate = try (1...4).contains { try repeatsReply(at: level, seed: $0) }
-            #expect(hasDuplicate == (bug != .none && level < .intents))
-        }
+    @Test(arguments: UInt64(1)...4)
+    func `increments get distinct replies while the first replica leaves`(seed: UInt64) throws {
+        #expect(try !repeatsReply(seed: seed))
     }
 
-    private func repeatsReply(at level: FeatureLevel, seed: UInt64) throws -> Bool {
+    private func repeatsReply(seed: UInt64) throws -> Bool {
         var options = ClusterOptions(seed: seed, hasDetectors: true, comparesTrees: true)
-        (options.nodes, options.featureLevel, options.confirmsEpoch) = (4, level, true)
+        (options.nodes, options.mode, options.confirmsEpoch) = (4, .ordered, true)
         (options.control.settleNs, options.consistency.timeoutMs) = (0, 4000)
         options.profile = FaultProfile(messageMs: 20, keepsOrder: true)
         let cluster = try Cluster(options)

@@ -17,7 +17,7 @@ import Testing
 
     private func makeCluster(nodes: Int, seed: UInt64 = 1) throws -> Cluster {
         var options = ClusterOptions(seed: seed, hasDetectors: true, comparesTrees: true)
-        (options.nodes, options.featureLevel, options.confirmsEpoch) = (nodes, .highest, true)
+        (options.nodes, options.mode, options.confirmsEpoch) = (nodes, .ordered, true)
         (options.purgeRestMs, options.control.settleNs) = (300, 0)
         options.acknowledgesDurable = false
         options.profile = FaultProfile(

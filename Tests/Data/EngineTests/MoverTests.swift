@@ -15,11 +15,9 @@ import Testing
     private let keys = (0..<150).flatMap { ["few:\($0)", "usual:\($0)"] }
     private let cluster: Cluster
 
-    init() throws { try self.init(level: .initial) }
-
-    private init(level: FeatureLevel) throws {
+    init() throws {
         var options = Cluster.Options()
-        options.featureLevel = level
+
         (options.nodes, options.shards, options.comparesTrees) = (4, 2, true)
         cluster = try Cluster(options)
         cluster.profile.messageMs = 2
@@ -54,19 +52,18 @@ import Testing
         return shards.reduce(0) { $0 + Int($1.plane.counters[keyPath: counter]) }
     }
 
-    @Test(arguments: [FeatureLevel.initial, .fileStreaming])
-    func `each key of a new replica comes once, and in bulk`(level: FeatureLevel) throws {
-        let test = try Self(level: level)
+    @Test func `each key of a new replica comes once, and in bulk`() throws {
+        let test = self
         test.cluster.wait(ms: 3000)
         try test.carryOut(.replicate(n: 4))
         #expect(test.copies("") == [4])
         #expect(test.total(\.keysStreamed) == keys.count)
         #expect(test.total(\.keysRepaired) == 0)
-        #expect((test.total(\.filesStreamed) > 0) == (level == .fileStreaming))
+        #expect(test.total(\.filesStreamed) > 0)
     }
 
     @Test func `a receiver that cannot accept a file asks for the same keys as records`() throws {
-        let cluster = try Self(level: .fileStreaming).cluster
+
         cluster.governance.propose(.replicate(n: 4), at: 1)
         var transfer: Transfer? { cluster[1].process?.control.topology?.transfers.first }
         for _ in 0..<1000 where transfer?.stage != .seeding { cluster.wait(ms: 1) }

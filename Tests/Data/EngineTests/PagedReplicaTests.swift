@@ -2,6 +2,7 @@ import MartletCausality
 import MartletCommands
 import MartletMembership
 import MartletObjects
+import MartletPlacement
 import MartletRESP
 import MartletRecords
 import Testing
@@ -17,8 +18,9 @@ import Testing
 
     init() throws {
         var options = Cluster.Options()
-        (options.nodes, options.featureLevel, options.bounds.inlineCells) = (5, .highest, 4)
+        (options.nodes, options.mode, options.bounds.inlineCells) = (5, .ordered, 4)
         (options.comparesTrees, options.purgeRestMs, options.cacheBytesMax) = (true, 2000, 8 << 10)
+        options.atomicity = .available
         cluster = try Cluster(options)
         primaries = cluster.replicas(of: key)
     }

@@ -230,7 +230,9 @@ private enum CounterExamples {
     }
 
     static func slowDecision() throws -> Bool {
-        let test = try SessionCluster(nodes: 5) { $0.hasDetectors = false }
+        let test = try SessionCluster(nodes: 5) {
+            ($0.hasDetectors, $0.atomicity) = (false, .available)
+        }
         let (key, up) = (ObjectKey(Array("k0".utf8)), test.replicas("k0"))
         let decisive = test.keys { $0.count(where: up.contains) == 1 }[0]
         let slow = (1...5).filter { !up.contains($0) }
@@ -347,33 +349,6 @@ private enum CounterExamples {
             #expect(sum == (isDiscarded ? "1" : "11"))
             #expect(try stage.ask("GET \(key)", at: pair[0]) == sum)
         }
-    }
-
-    @Test func `a watched block with DGET writes nothing after losing its locks`() throws {
-        let stage = try StagedCluster()
-        let watcher = try stage.send("WATCH k", at: 3)
-        stage.hold(from: [3], to: [1, 2])
-        try stage.test.send("MULTI; SET k 10; DGET k; EXEC", on: watcher)
-        stage.cluster.wait(ms: 1)
-        // One lock request to each peer, and then the write stays on its way.
-        for peer in [1, 2] { stage.pass(from: [3], to: [peer]) }
-        #expect(try stage.ask("INCR k", at: 1) == "1")
-        stage.releaseAll()
-        #expect(try stage.reply(watcher)?.contains("lost its lock") == true)
-        for node in stage.nodes { #expect(try stage.ask("GET k", at: node) == "1") }
-    }
-
-    @Test func `a watched block with DGET keeps its locks between its writes`() throws {
-        let stage = try StagedCluster()
-        let watcher = try stage.send("WATCH k", at: 3)
-        stage.hold(from: [3], to: [1, 2])
-        try stage.test.send("MULTI; SET k 10; INCR k; DGET k; INCR k; EXEC", on: watcher)
-        stage.cluster.wait(ms: 1)
-        stage.pass(from: [3], to: [1])
-        let other = try stage.send("INCR k", at: 1)
-        for _ in 0..<10 { stage.pass(from: [3], to: [1, 2]) }
-        stage.releaseAll()
-        #expect(try stage.reply(other) == "13")
     }
 
     /// Node 2 is silent, and node 3 refuses the proposal for a write that only it has.

@@ -16,11 +16,10 @@ import Testing
 
     /// A cluster with 100 jobs in the list `q`, which is too large for a hint.
     private func makeCluster(
-        _ mode: ConsistencyMode = .ordered, nodes: Int = 3, w: Int = 2,
-        level: FeatureLevel = .highest
+        _ mode: ConsistencyMode = .ordered, nodes: Int = 3, w: Int = 2
     ) throws -> Cluster {
         var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
-        (options.nodes, options.featureLevel, options.valueSizeMax) = (nodes, level, 1000)
+        (options.nodes, options.valueSizeMax) = (nodes, 1000)
         options.mode = mode == .available ? .available : .ordered
         options.consistency = Consistency(r: 2, w: w, timeoutMs: 200)
         let cluster = try Cluster(options)
@@ -127,39 +126,15 @@ import Testing
         #expect(ask("LPOP q;LLEN q", cluster) == .array([.bulk("job1"), .integer(99)]))
     }
 
-    @Test func `beside an earlier release only removals use the reserve`() throws {
-        let cluster = try makeCluster(level: .collections)
-        fill([1, 2, 3], cluster)
-        expectRefusal(
-            "DISKFULL", of: ["EXPIRE q 99", "LMOVE q qd LEFT LEFT", "LPOP q;SET qn v"], cluster)
-        #expect(ask("LPOP q", cluster) == .bulk("job0"))
-    }
-
     /// A proposal that every replica refuses has no effect.
-    @Test(arguments: [
-        (FeatureLevel.fourth, ErrorOutcome.unknown, Int64(103)), (.highest, .notDone, 100),
-    ])
-    func `a write that overtakes the news of a full disk leaves its key readable`(
-        level: FeatureLevel, outcome: ErrorOutcome, length: Int64
-    ) throws {
-        let cluster = try makeCluster(level: level)
+    @Test func `a write that overtakes the news of a full disk leaves its key readable`() throws {
+        let cluster = try makeCluster()
         let others = cluster.replicas(of: queue).suffix(2)
         for node in others { cluster.post(.spaceChanged(isLow: true), to: node, shard: 0) }
-        #expect(ask("RPUSH q a b c", cluster)?.errorLine?.outcome == outcome)
+        #expect(ask("RPUSH q a b c", cluster)?.errorLine?.outcome == .notDone)
         fill(others, cluster)
-        #expect(ask("LLEN q", cluster) == .integer(length))
+        #expect(ask("LLEN q", cluster) == .integer(100))
         #expect(ask("LPOP q", cluster) == .bulk("job0"))
-    }
-
-    @Test func `at level 3 fallback nodes do not count for a collection that fits no hint`() throws
-    {
-        let cluster = try makeCluster(nodes: 5, level: .collections)
-        let primaries = cluster.replicas(of: queue)
-        for node in primaries.suffix(2) { cluster.crash(node, losesPower: false) }
-        cluster.wait(ms: 100)
-        let before = cluster.held(queue, by: primaries[0])
-        expectRefusal("NOQUORUM", of: ["LPOP q", "RPUSH q new", "EXPIRE q 99"], cluster)
-        #expect(cluster.held(queue, by: primaries[0]) == before)
     }
 
     @Test func `a transaction is not decided if a key lacks its write quorum`() throws {

@@ -19,7 +19,7 @@ import Testing
         let layout = RegionLayout(sizes: Array(repeating: 3, count: regions), hasRegionKeys: true)
         var options = ClusterOptions(hasDetectors: true, comparesTrees: true)
         (options.regions, options.nodes) = (layout, layout.nodeCount)
-        (options.featureLevel, options.control.settleNs) = (.highest, 0)
+        (options.mode, options.control.settleNs) = (.ordered, 0)
         change(&options)
         let cluster = try Cluster(options)
         cluster.wait(ms: 1000)
@@ -234,7 +234,7 @@ import Testing
     @Test func `a transaction needs all replicas if one of its keys does`() throws {
         var (options, all) = (ClusterOptions(), Quorums())
         (options.regions, options.nodes) = (RegionLayout(sizes: [3, 3]), 6)
-        (options.featureLevel, all.w) = (.highest, .all)
+        (options.mode, all.w) = (.ordered, .all)
         let topology = try TopologyStore.shared.topology(options)
             .applying(.setKeyspace(prefix: [0x61], all), clusterIsEmpty: false)
         let rules = ConsistencyRules(settings: options.consistency, topology: topology)

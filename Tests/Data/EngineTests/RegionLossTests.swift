@@ -127,7 +127,7 @@ import Testing
 
     @Test(arguments: [[3, 3], [3, 2], [1, 2], [3, 2, 2], [3, 2, 1], [1, 3, 1], [1, 1, 1]])
     func `a layout in which one region outweighs the others is reported`(sizes: [Int]) throws {
-        var options = ClusterOptions(nodes: sizes.reduce(0, +), featureLevel: .highest)
+        var options = ClusterOptions(nodes: sizes.reduce(0, +), mode: .ordered)
         options.regions = RegionLayout(sizes: sizes)
         let warning = try TopologyStore.shared.topology(options).layoutWarning()
         let isSound = [[3, 3], [3, 2, 2], [1, 1, 1]].contains(sizes)

@@ -17,7 +17,7 @@ import Testing
     ) throws -> Cluster {
         var options = ClusterOptions(seed: 1, hasDetectors: true)
         (options.nodes, options.mode, options.inFlightMax) = (nodes, mode, inFlightMax)
-        (options.featureLevel, options.consistency.stallMs) = (.highest, 15_000)
+        (options.mode, options.consistency.stallMs) = (.ordered, 15_000)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         return cluster

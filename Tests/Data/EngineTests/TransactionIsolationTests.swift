@@ -13,19 +13,6 @@ import Testing
 @testable import MartletSimulator
 
 @Suite struct TransactionIsolationTests {
-    @Test func `a lock's holder does not wait for the transactions queued behind it`() throws {
-        let test = try SessionCluster {
-            ($0.consistency.timeoutMs, $0.featureLevel) = (20_000, .fourth)
-        }
-        test.cluster.network.rules[.init(from: 2, to: 3)] = .lose
-        let first = try test.send("[INCR k, INCR k]", at: 2)
-        test.cluster.wait(ms: 20)
-        test.cluster.network.rules = [:]
-        let second = try test.send("[INCR k, INCR k]", at: 1)
-        test.cluster.wait(ms: 1500)
-        #expect(first.openCount == 0 && second.openCount == 0)
-        #expect(try test.ask("GET k") == .bulk("4"))
-    }
 
     @Test func `a multi-key read shows a state that existed, despite skew and pauses`() throws {
         let test = try SessionCluster(nodes: 5) { $0.shards = 2 }
@@ -87,26 +74,6 @@ import Testing
         }
     }
 
-    @Test(arguments: [Keyspace.Atomicity.available, .strict])
-    func `a transaction notices a write by a replica that has missed its lock`(
-        atomicity: Keyspace.Atomicity
-    ) throws {
-        let test = try SessionCluster { $0.featureLevel = .fourth }
-        test.setKeyspace("k", atomicity)
-        try test.ask("MSET ka old kb old")
-        test.cluster.pause(3)
-        // From now on, node 1 locks without node 3.
-        try test.ask("INCR kc")
-        let reader = try test.send("[GET ka, SLEEP 2000, GET kb]")
-        test.cluster.wait(ms: 300)
-        test.cluster.resume(3)
-        test.cluster.wait(ms: 500)
-        #expect(try test.replies(test.send("SET ka new; SET kb new", at: 3)) == [.ok, .ok])
-        try #require(reader.openCount == 1)
-        let values = try test.replies(reader)[0].strings
-        #expect(values.first == "new" && values.last == "new")
-    }
-
     @Test(arguments: [
         "MULTI; SET a v PX 1000; SET z v PX 1000; EXEC", "[SET a v PX 1000, SET z v PX 1000]",
     ])
@@ -164,36 +131,28 @@ import Testing
         #expect(try (test.ask("MULTI; SET x 1; EXEC", on: watcher) != .array([.ok])) == isChange)
     }
 
-    @Test(arguments: [
-        (InjectedBug?.none, FeatureLevel.highest), (nil, .fourth),
-        (.trustsUnreadableArbiter, .fourth),
-    ])
-    func `commands exclude each other while their arbiter is unverified`(
-        bug: InjectedBug?, level: FeatureLevel
-    ) throws {
-        try injecting(bug) {
-            let test = try SessionCluster { ($0.profile.messageMs, $0.featureLevel) = (12, level) }
-            let clients = try (0..<2).map { try test.send("PING", at: 2 + $0) }
-            var seen: [Int64] = []
-            for _ in 0..<4 {
-                test.cluster.stop(1)
-                test.cluster.wait(ms: 100)
-                test.cluster.wipe(1)
-                test.cluster.start(1)
-                for _ in 0..<2000 {
-                    test.cluster.wait(ms: 1)
-                    for client in clients where client.openCount == 0 {
-                        if case .integer(let value) = client.answered[0].reply {
-                            seen.append(value)
-                        }
-                        try test.send("INCR k", on: client)
+    @Test func `commands exclude each other while their first replica is unverified`() throws {
+        let test = try SessionCluster { $0.profile.messageMs = 12 }
+        let clients = try (0..<2).map { try test.send("PING", at: 2 + $0) }
+        var seen: [Int64] = []
+        for _ in 0..<4 {
+            test.cluster.stop(1)
+            test.cluster.wait(ms: 100)
+            test.cluster.wipe(1)
+            test.cluster.start(1)
+            for _ in 0..<2000 {
+                test.cluster.wait(ms: 1)
+                for client in clients where client.openCount == 0 {
+                    if case .integer(let value) = client.answered[0].reply {
+                        seen.append(value)
                     }
+                    try test.send("INCR k", on: client)
                 }
-                for client in clients { try test.replies(client) }
             }
-            #expect(seen.count > 100)
-            #expect((Set(seen).count == seen.count) == (bug == nil))
+            for client in clients { try test.replies(client) }
         }
+        #expect(seen.count > 100)
+        #expect(Set(seen).count == seen.count)
     }
 
     @Test(arguments: [ConsistencyMode.ordered, .linearizable], [false, true])

@@ -14,7 +14,7 @@ import Testing
     private func makeCluster(nodes: Int = 3, _ change: (inout ClusterOptions) -> Void = { _ in })
         throws -> Cluster
     {
-        var options = ClusterOptions(nodes: nodes, hasDetectors: true, featureLevel: .highest)
+        var options = ClusterOptions(nodes: nodes, mode: .ordered, hasDetectors: true)
         change(&options)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
@@ -35,9 +35,8 @@ import Testing
         return try ask([["EVAL", script, "0"]], cluster)
     }
 
-    @Test(arguments: [FeatureLevel.collections, .intents])
-    func `a large commit outlasts an overload`(level: FeatureLevel) throws {
-        let cluster = try makeCluster { ($0.bounds.writeBytes, $0.featureLevel) = (300, level) }
+    @Test func `a large commit outlasts an overload`() throws {
+        let cluster = try makeCluster { $0.bounds.writeBytes = 300 }
         let keys = (0..<18).map { "k\($0)" }
         #expect(try !grow(keys, to: 1 << 20, cluster).isError)
         for key in keys { #expect(try ask([["EXISTS", key]], cluster) == .integer(1)) }
@@ -67,9 +66,9 @@ import Testing
     func `a write that depends on a read does not run on fallback nodes`(text: String) throws {
         let cluster = try makeCluster(nodes: 5)
         let primaries = cluster.replicas(of: ObjectKey(Array("k".utf8)))
+        #expect(try ask([["SADD", "k", "a"]], at: primaries[0], cluster) == .integer(1))
         for node in primaries.suffix(2) { cluster.crash(node, losesPower: false) }
         cluster.wait(ms: 100)
-        #expect(try ask([["SADD", "k", "a"]], at: primaries[0], cluster) == .integer(1))
         let error = try ask(Text.commands(in: text), at: primaries[0], cluster).errorLine
         #expect(error?.code == "NOQUORUM" && error?.outcome == .notDone)
     }

@@ -11,7 +11,7 @@ import Testing
 @Suite struct DivergedReplicaTests {
     private func search(_ query: String, after writes: String...) throws -> Reply? {
         var options = ClusterOptions(seed: 1)
-        (options.featureLevel, options.mode, options.hintAgeMsMax) = (.highest, .available, 1)
+        (options.mode, options.hintAgeMsMax) = (.available, 1)
         let cluster = try Cluster(options)
         let arguments = ["SCHEMA", "t", "TAG", "n", "NUMERIC"].map { Array($0.utf8) }
         let index = IndexDefinition(

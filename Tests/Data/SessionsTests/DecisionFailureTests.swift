@@ -8,16 +8,20 @@ import Testing
 @testable import MartletSessions
 
 @Suite struct DecisionFailureTests {
-    private static let fifth = FeatureLevel(rawValue: 5)
+
     private static let timeout = Reply.error("NOQUORUM", .notDone, "too few replicas responded")
 
     /// Runs a transaction on two keys, whose steps succeed. Its decisions get these replies, the
     /// last one repeatedly.
-    private func run(at level: FeatureLevel, isStrict: Bool = false, decisions: [Reply]) throws
+    private func run(at level: FeatureLevel = .lowest, isStrict: Bool = false, decisions: [Reply])
+        throws
         -> (reply: Reply?, commits: Int)
     {
         var (reply, commits, decisions) = (Reply?.none, 0, decisions[...])
         try SessionHarness.run(level: level) { harness in
+            var settings = SessionSettings()
+            settings.consistencyMode = .ordered
+            harness.desk.configure(settings)
             let items = ["a", "b"].compactMap {
                 CommandRun(
                     .key(KeyRequest(key: Array($0.utf8), operation: .set([1]))), named: "set",
@@ -58,19 +62,20 @@ import Testing
         }
     }
 
-    @Test(arguments: [(FeatureLevel.fourth, timeout), (fifth, TransactionStep.unavailable)])
-    func `without a majority it commits without a decision`(level: FeatureLevel, error: Reply)
+    /// The default atomicity is `available` at level 5, and `majority` in a new cluster.
+    @Test(arguments: [(FeatureLevel.fifth, 2), (.sixth, 0)])
+    func `only available atomicity commits without a decision`(level: FeatureLevel, commits: Int)
         throws
     {
-        let result = try run(at: level, decisions: [error])
-        #expect(result.reply == .array([.ok, .ok]) && result.commits == 2)
+        let result = try run(at: level, decisions: [TransactionStep.unavailable])
+        #expect(result.commits == commits && result.reply?.isError == (commits == 0))
     }
 
     @Test(arguments: [(false, timeout), (true, timeout), (true, TransactionStep.unavailable)])
     func `a slow majority or a strict key fails the transaction`(isStrict: Bool, error: Reply)
         throws
     {
-        let result = try run(at: Self.fifth, isStrict: isStrict, decisions: [error])
+        let result = try run(isStrict: isStrict, decisions: [error])
         #expect(result.commits == 0)
         #expect(result.reply?.errorLine?.code == "NOQUORUM")
         #expect(result.reply?.errorLine?.outcome == .notDone)
@@ -78,12 +83,12 @@ import Testing
 
     @Test func `a refused decision is proposed again`() throws {
         let decisions = [Self.timeout, StepResult.Decision.accepted.reply]
-        #expect(try run(at: Self.fifth, decisions: decisions).reply == .array([.ok, .ok]))
+        #expect(try run(decisions: decisions).reply == .array([.ok, .ok]))
     }
 
     @Test func `a proposal that may be stored leaves the outcome unknown`() throws {
         let decisions = [.error("NOQUORUM", .unknown, "late"), TransactionStep.unavailable]
-        let result = try run(at: Self.fifth, decisions: decisions)
+        let result = try run(decisions: decisions)
         #expect(result.commits == 0)
         #expect(result.reply?.errorLine?.code == "NOQUORUM")
         #expect(result.reply?.errorLine?.outcome == .unknown)

@@ -41,19 +41,18 @@ import Testing
     }
 
     private static func plan(
-        _ lines: [String], watching: [String] = [], mode: ConsistencyMode = .ordered,
-        level: FeatureLevel = .collections
+        _ lines: [String], watching: [String] = [], mode: ConsistencyMode = .ordered
     ) -> BlockPlanner.Verdict {
         let commands = lines.map(words).map {
             QueuedTransaction.Command(
                 $0, CommandUse(in: ArgumentList($0))?.spec.id, .interpret(arguments: $0)
-            ) { _ in false }
+            )
         }
         let watches = watching.map {
             WatchedKey(key: TransactionKey(Array($0.utf8), in: .zero), version: 0)
         }
         return BlockPlanner(commands: commands, watches: watches).plan(
-            RequestPlanner(hasLinearizableKeys: mode == .linearizable, level: level) { _ in mode })
+            RequestPlanner(hasLinearizableKeys: mode == .linearizable) { _ in mode })
     }
 
     private static func describe(_ plan: BlockPlanner.Verdict) -> String {
@@ -65,9 +64,6 @@ import Testing
                 switch $0 {
                 case .command(let place): "\(place)"
                 case .transaction(let part): "\(part.places)"
-                case .slots(let groups): "slots\(groups)"
-                case .guardedSlot(let places, _): "guarded\(places)"
-                case .check: "check"
                 }
             }.joined(separator: " ")
         }
@@ -181,8 +177,8 @@ import Testing
             "1 [0, 2]"
         ),
         ("set a 1; function load x; fcall f 0", "1 [0, 2]", "refused"),
-        ("info; dget a; set a 1", "in parts", "in parts"),
-        ("dget a; set a 1; set b 1", "in parts", "refused"),
+        ("info; dget a; set a 1", "0 [1, 2]", "0 [1, 2]"),
+        ("dimport a x; set a 1; set b 1", "in parts", "refused"),
     ])
     func `commands without keys keep the order that matters`(
         block: String, plain: String, watched: String
@@ -192,67 +188,43 @@ import Testing
         #expect(Self.describe(Self.plan(lines, watching: ["a"])) == watched)
     }
 
-    @Test(arguments: [
-        ("set a 1; get {a}x", "guarded[0, 1]", "guarded[0, 1]"),
-        ("set b 1", "guarded[0]", "check slots[[0]]"),
-        ("set b 1; set a 1; get b", "slots[[0, 2], [1]]", "guarded[1] slots[[0, 2]]"),
-        ("ping; set a 1", "0 slots[[1]]", "guarded[1] 0"),
-        ("dbsize; set a 1", "0 slots[[1]]", "check 0 slots[[1]]"),
-        ("get a; mget a b; get a", "slots[[0]] 1 slots[[2]]", "guarded[0] 1 slots[[2]]"),
-    ])
-    func `available keys run slot by slot`(block: String, plain: String, watched: String) {
-        let lines = block.split(separator: "; ").map(String.init)
-        #expect(Self.describe(Self.plan(lines, mode: .available)) == plain)
-        #expect(Self.describe(Self.plan(lines, watching: ["a"], mode: .available)) == watched)
+    @Test func `a block on available keys is one transaction, whatever its slots`() {
+        let lines = ["set b 1", "dput a 1 2", "get b"]
+        #expect(Self.describe(Self.plan(lines, watching: ["a"], mode: .available)) == "[0, 1, 2]")
     }
 
     @Test func `size does not weaken WATCH or a linearizable key`() {
         let lines = (0..<1100).map { "set k\($0) 1" }
-        #expect(Self.describe(Self.plan(lines)) == "in parts")
-        #expect(Self.describe(Self.plan(lines, level: .intents)) == "\(Array(0..<1100))")
+
+        #expect(Self.describe(Self.plan(lines)) == "\(Array(0..<1100))")
         #expect(Self.describe(Self.plan(lines, watching: ["a"])) == "\(Array(0..<1100))")
         #expect(Self.describe(Self.plan(lines, mode: .linearizable)) == "\(Array(0..<1100))")
-        let huge = "del " + (0...16_384).map(String.init).joined(separator: " ")
+        let huge = "del " + (0...131_072).map(String.init).joined(separator: " ")
         #expect(Self.describe(Self.plan([huge], watching: ["a"])) == "refused")
     }
 
     @Test(arguments: [
-        ("del", 1100, ConsistencyMode.ordered, "keyByKey"),
-        ("del", 1100, .linearizable, "transaction"),
-        ("del", 16_385, .linearizable, "refused"),
-        ("msetnx", 2200, .ordered, "transaction"),
-        ("sunionstore 7", 1100, .ordered, "transaction"),
-        ("sunionstore 16384", 16_385, .ordered, "refused"),
-        ("sunionstore other", 16_385, .ordered, "keyByKey"),
-        ("sunionstore 7", 16_385, .available, "direct"),
+        ("del", 131_072, ConsistencyMode.ordered, "transaction"),
+        ("del", 131_073, .ordered, "keyByKey"),
+        ("del", 131_073, .linearizable, "refused"), ("sunionstore 7", 131_073, .ordered, "refused"),
+        ("sunionstore other", 131_073, .ordered, "keyByKey"),
+        ("sunionstore 7", 131_073, .available, "direct"),
     ])
     func `a large command runs key by key only where that loses no write`(
         head: String, count: Int, mode: ConsistencyMode, expected: String
     ) {
-        #expect(Self.plan(head, keyCount: count, mode, .collections) == expected)
-    }
-
-    @Test(arguments: [
-        (131_072, ConsistencyMode.ordered, "transaction"), (131_073, .ordered, "keyByKey"),
-        (131_073, .linearizable, "refused"),
-    ])
-    func `with intents a command is atomic up to 131,072 keys`(
-        count: Int, mode: ConsistencyMode, expected: String
-    ) {
-        #expect(Self.plan("del", keyCount: count, mode, .intents) == expected)
+        #expect(Self.plan(head, keyCount: count, mode) == expected)
     }
 
     private static func plan(
-        _ head: String, keyCount: Int, _ mode: ConsistencyMode, _ level: FeatureLevel
+        _ head: String, keyCount: Int, _ mode: ConsistencyMode
     ) -> String {
         let words = Self.words(head) + (0..<keyCount).map { Array("\($0)".utf8) }
         guard case .plan(let command) = Invocation.interpret(arguments: words) else {
             return "no multi-key command"
         }
-        let plan = RequestPlanner(hasLinearizableKeys: mode == .linearizable, level: level) {
-            _ in mode
-        }
-        .plan(command, ArgumentList(words), size: 0, in: .zero)
+        let plan = RequestPlanner(hasLinearizableKeys: mode == .linearizable) { _ in mode }
+            .plan(command, ArgumentList(words), size: 0, in: .zero)
         return Mirror(reflecting: plan).children.first?.label ?? "\(plan)"
     }
 }

@@ -133,8 +133,7 @@ final class FixedBackend: AdminBackend {
                 zone: "z", weight: 100, site: Site(region: region))
         }
         var topology = Topology.founded(
-            by: member(1, "eu"), clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64,
-            featureLevel: .regions)
+            by: member(1, "eu"), clusterID: UniqueID(high: 0, low: 9), n: 1, partitions: 64)
         let changes: [TopologyChange] = [
             .join(member(2, "us")), .region(.add("us", defaultScope: .local)),
         ]
@@ -270,7 +269,7 @@ final class FixedBackend: AdminBackend {
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
+        atomicity: Keyspace.AtomicitySetting?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport {
         try check()
         let keyspace = Keyspace(
@@ -309,7 +308,7 @@ final class FixedBackend: AdminBackend {
 
     func upgrade() throws(AdminError) -> UpgradeReport {
         try check()
-        return UpgradeReport(level: .initial, highestLevel: .highest, members: [])
+        return UpgradeReport(level: .lowest, highestLevel: .highest, members: [])
     }
 
     func finalizeUpgrade() throws(AdminError) -> UpgradeReport { try upgrade() }

@@ -183,7 +183,10 @@ import Testing
                 "the body must set at least one of n, r, w, pr, pw, dw, mode, atomicity, "
                     + "scope, changes, size_max or evict"
             ),
-            ("?prefix=a", #"{"atomicity": 1}"#, "'atomicity' must be strict, available or DEFAULT"),
+            (
+                "?prefix=a", #"{"atomicity": 1}"#,
+                "'atomicity' must be strict, majority, available or DEFAULT"
+            ),
             (
                 "?prefix=a", "[1]",
                 "the body must set at least one of n, r, w, pr, pw, dw, mode, atomicity, "

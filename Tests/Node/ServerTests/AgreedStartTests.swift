@@ -25,7 +25,7 @@ extension ProcessTests {
             try FileManager.default.createDirectory(at: home, withIntermediateDirectories: true)
             defer { try? FileManager.default.removeItem(at: home) }
             let first = try TestServer.martlet(
-                "--partitions", "64", "--feature-level", "1", "--peer-listen",
+                "--partitions", "64", "--peer-listen",
                 "127.0.0.1:\(Ports.take(1)[0])")
             let others = try (1..<count).map { _ in
                 try TestServer.martlet("--join", first.peerAddress)

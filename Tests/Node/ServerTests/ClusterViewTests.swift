@@ -40,8 +40,7 @@ import Testing
 
     @Test func `clients see one region, and the one they prefer while it is reachable`() throws {
         var topology = Topology.founded(
-            by: description(1), clusterID: UniqueID(high: 0, low: 9), n: 3, partitions: 64,
-            featureLevel: .regions)
+            by: description(1), clusterID: UniqueID(high: 0, low: 9), n: 3, partitions: 64)
         for index in 2...6 as ClosedRange<UInt64> {
             var member = description(index)
             if index > 3 { member.site.region = "us" }

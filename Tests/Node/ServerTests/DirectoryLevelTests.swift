@@ -27,7 +27,8 @@ import Testing
                 zone: "", weight: 100)
         }
         topology = try Topology.founded(
-            by: description(1), clusterID: UniqueID(high: 2, low: 2), n: 3, partitions: 64
+            by: description(1), clusterID: UniqueID(high: 2, low: 2), n: 3, partitions: 64,
+            featureLevel: .lowest
         ).applying(.join(description(2)), clusterIsEmpty: true)
         finalized = try topology.applying(.finalize(.highest), clusterIsEmpty: false)
     }
@@ -62,14 +63,14 @@ import Testing
     @Test func `the format version and the setting follow the feature level`() throws {
         #expect(FormatVersion.current == UInt32(FeatureLevel.highest.rawValue))
         let rule = try #require(Setting.named("feature-level")).rule
-        #expect(rule.hasSuffix("\(FeatureLevel.lowest) to \(FeatureLevel.highest)"))
+        #expect(rule.hasSuffix("1 to \(FeatureLevel.highest)"))
     }
 
     @Test func `only a finalized topology raises a directory`() throws {
         let facts = NodeFacts(storage: MemoryStorage())
         try facts.begin(topology, log)
         try facts.store(topology)
-        #expect(try facts.directoryLevel() == .initial)
+        #expect(try facts.directoryLevel() == .lowest)
         try facts.begin(finalized, .empty)
         try facts.raiseDirectory(to: .initial)
         #expect(try facts.directoryLevel() == .highest)
@@ -90,7 +91,7 @@ import Testing
         var plane = ControlPlane(
             id: topology.members[1].id, topology: topology, consensus: log, promise: nil, seed: 1)
         let late = ControlMessage.announcement(
-            round: 0, NodeBuild(levels: .initial ... .collections))
+            round: 0, NodeBuild(levels: .initial ... .lowest))
         var effects: [ControlPlane.Effect] = []
         plane.apply(
             .connected(to: Self.leader, levels: FeatureLevel.supported), now: Self.now,
@@ -107,13 +108,13 @@ import Testing
         }
     }
 
-    @Test func `the previous release is sent nothing about levels`() {
-        let connected = ControlPlane.Event.connected(to: Self.leader, levels: .initial ... .initial)
+    @Test func `a member of the previous release blocks the finalization`() {
+        let connected = ControlPlane.Event.connected(to: Self.leader, levels: .initial ... .lowest)
         let id = ProposalID(rawValue: 1)
-        let reason = "node 1 supports feature levels up to 1, not 5: upgrade it first"
+        let reason = "node 1 supports feature levels up to 5, not 6: upgrade it first"
         #expect(
-            effects(of: connected, .proposed(id, .finalize(.highest)), on: log)
-                == [.refused(id, reason: reason)])
+            effects(of: connected, .proposed(id, .finalize(.highest)), on: log).last
+                == .refused(id, reason: reason))
     }
 
     @Test(arguments: [99, 0xC1] as [UInt8])

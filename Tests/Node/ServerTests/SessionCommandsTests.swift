@@ -15,8 +15,10 @@ import Testing
             for count in countMin...(countMin + 4) {
                 let rest = [[UInt8]](repeating: Array("1".utf8), count: count - name.count)
                 let words = name + rest
-                guard
-                    case .session(let found, let arguments) = Invocation.interpret(arguments: words)
+                let invocation = Invocation.interpret(arguments: words)
+                guard case .session(let found, let arguments) = invocation,
+                    // Only peers send it.
+                    found != .forwardedBlock
                 else { continue }
                 sessionCommands += 1
                 #expect(

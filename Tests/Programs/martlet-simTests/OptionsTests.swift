@@ -19,7 +19,7 @@ import Testing
         let flags = ["--stalls", "--long", "--strict-order"]
         let options = try Options(flags + ["--jobs", "1"])
         #expect(options.replayFlags == flags)
-        #expect(options.spec.isLong && !options.spec.excusesRaces)
+        #expect(options.spec.isLong && options.spec.isOrderStrict)
         #expect(throws: (any Error).self) { try Options(["--shrink"]) }
     }
 

@@ -73,7 +73,7 @@ enum PeerSamples {
             }
             + [nil, claim].map {
                 .lock(
-                    id: 7, key: key, mode: LockMode(majoritySinceNs: 1 << 50, claim: $0),
+                    id: 7, key: key, mode: LockMode(sinceNs: 1 << 50, claim: $0),
                     fingerprint: 1, patienceMs: 1000)
             }
             + findings.map { .found(id: 8, $0) }
@@ -120,12 +120,12 @@ enum PeerSamples {
         .epochWanted(id: 19),
         .cellsWanted(id: 30, key: key, query: [0, 0, 0]),
         .lock(
-            id: 27, key: key, mode: .plain(isExclusive: true, Arbiters(NodeNumber(rawValue: 1))),
+            id: 27, key: key, mode: .shared(nil),
             fingerprint: .max, patienceMs: 1000),
         .lock(
             id: 31, key: key,
             mode: .transaction(
-                isExclusive: false, Arbiters(NodeNumber(rawValue: 1), NodeNumber(rawValue: 300)),
+                sinceNs: 300,
                 TransactionClaim(
                     id: TransactionID(driver: NodeNumber(rawValue: 2), run: .max, serial: 300),
                     leaseMs: 5000, mayWrite: true, mayWait: false)), fingerprint: 1,

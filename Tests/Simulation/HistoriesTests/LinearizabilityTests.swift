@@ -29,6 +29,12 @@ import Testing
         #expect(Check(history).check(from: 0) { _ in [0] } == .linearizable)
     }
 
+    @Test func `an operation follows its predecessors although it overlaps them`() {
+        var history = [add(1, gives: 2, 0, 10), add(1, gives: 1, 1, 11)]
+        history[1].predecessors = [0]
+        #expect(Check(history).check(from: 0) != .linearizable)
+    }
+
     @Test func `two equal replies have no order`() {
         let history = [add(1, gives: 1, 0, 10), add(1, gives: 1, 1, 11)]
         #expect(Check(history).check(from: 0) != .linearizable)

@@ -25,7 +25,7 @@ extension Excuse {
         return switch self {
         case .availableMode:
             options.mode == .available || plan.workloads?.modes.contains(.available) == true
-        case .orderedUnderFaults, .majorityGone, .tornByFaults, .subscriberUnreachable,
+        case .sloppyQuorum, .tornByFaults, .subscriberUnreachable,
             .hintNotStored, .nodeStalled, .unverifiedReplica:
             disturbs
         case .unknownOutcome, .journalIncomplete: disturbs || plan.steps > 0
@@ -34,7 +34,7 @@ extension Excuse {
         case .logMajorityLost, .hintTargetLost: losesDisks
         case .onlyReplicaRestored, .restoredWrite: restores
         case .corruptCopy, .corruptCount, .staleTree: had(.corruption)
-        case .tornBeforeIntents: options.featureLevel < .intents
+
         case .bulk: options.bounds.bulkKeys != nil
         case .contextPruned, .dotPruned:
             options.contextActorsMax < ClusterOptions().contextActorsMax

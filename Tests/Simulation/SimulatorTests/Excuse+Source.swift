@@ -6,9 +6,7 @@ extension Excuse {
         switch self {
         case .availableMode:
             ("consistency.md", "Commands through different nodes race, and their writes merge.")
-        case .orderedUnderFaults:
-            ("upgrading.md", "So during a fault commands may race, and their writes merge.")
-        case .majorityGone:
+        case .sloppyQuorum:
             ("consistency.md", "Once a majority of a key's primaries is gone, fallback nodes count")
         case .flushed:
             ("internals/testing.md", "A write that overlaps a flush may survive it or not.")
@@ -23,9 +21,7 @@ extension Excuse {
         case .nearDeadline:
             ("consistency.md", "Each node decides on expiry by its own copy of the cluster clock")
         case .tornByFaults:
-            ("transactions.md", "With `available`, clients can then see a part of a transaction")
-        case .tornBeforeIntents:
-            ("upgrading.md", "a crash of several nodes can leave a part of a transaction")
+            ("transactions.md", "Clients can then see a part of a transaction")
         case .bulk: ("transactions.md", "It exceeds a limit")
         case .searchTooLong: ("internals/testing.md", "The search gives up after 500,000 states.")
         case .contextPruned:

@@ -19,15 +19,8 @@ import Testing
     private var group = KeyGroup(.transfers, .ordered, number: 1, createdNs: 0)
 
     init() throws {
-        plan.options = ClusterOptions(nodes: 5, featureLevel: .highest)
+        plan.options = ClusterOptions(nodes: 5, mode: .ordered)
         plan.workloads?.isStrict = false
-        scene = Scene(try Cluster(plan.options))
-        scene.health.sample(scene.cluster, scene.damage)
-    }
-
-    /// Where `ordered` mode gives up locks.
-    private mutating func useLevel4() throws {
-        plan.options.featureLevel = .fourth
         scene = Scene(try Cluster(plan.options))
         scene.health.sample(scene.cluster, scene.damage)
     }
@@ -79,21 +72,10 @@ import Testing
         #expect(reads.map(excuses.order) == [nil, .bulk])
     }
 
-    @Test func `no outage excuses a race at level 5`() {
+    @Test func `no outage excuses a race`() {
         let race = [call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
         fail(.slow(replicas[1]), .down(replicas[2]), .link(replicas[0], replicas[1]), at: 10)
         #expect(race.map(excuses.order) == [nil, nil])
-    }
-
-    @Test mutating func `a race is excused only during an outage of a node that it uses`() throws {
-        try useLevel4()
-        let race = [call("INCR", 0, at: 10), call("INCR", 0, at: 10)]
-        fail(.slow(replicas[1]), at: 8)
-        fail(.slow(others[0]), .link(replicas[0], others[0]), at: 10)
-        fail(.slow(replicas[1]), at: 12)
-        #expect(race.map(excuses.order) == [nil, nil])
-        fail(.slow(replicas[2]), at: 10)
-        #expect(race.map(excuses.order) == [.orderedUnderFaults, .orderedUnderFaults])
     }
 
     @Test func `the product's state prolongs an outage only up to a limit`() {
@@ -105,17 +87,6 @@ import Testing
             }
         }
         #expect(outages.periods.map(\.endNs) == [6 * Self.second])
-    }
-
-    @Test
-    mutating func `an outage excuses no call without a race, and no write that races with a read`()
-        throws
-    {
-        try useLevel4()
-        let calls = [call("INCR", 0, at: 10), call("GET", 0, at: 10), call("INCR", 0, at: 12)]
-        for time: UInt64 in 9...14 { fail(.down(replicas[1]), at: time) }
-        #expect(calls.map(excuses.order) == [nil, .orderedUnderFaults, nil])
-        #expect(excuses.conflict(of: calls[0], and: calls[2]) == nil)
     }
 
     @Test func `an excuse spreads only forward, and only by writes of several keys`() {
@@ -151,7 +122,34 @@ import Testing
         for time: UInt64 in [5, 10, 15] {
             scene.fallbacks.note(group.objectKeys[0], atNs: time * Self.second)
         }
-        #expect(calls.map(excuses.order) == [nil, .majorityGone, nil])
+        #expect(calls.map(excuses.order) == [nil, .sloppyQuorum, nil])
+    }
+
+    @Test(arguments: [Keyspace.Atomicity.available, .majority])
+    mutating func `only what may go on without a majority is excused`(atomicity: Keyspace.Atomicity)
+    {
+        plan.options.atomicity = atomicity
+        let loop = Cluster.LoopID(node: replicas[0], life: 1, shard: 0)
+        for node in replicas[1...] {
+            scene.cluster.absences.note(
+                .connectionRefused(scene.cluster[node].number), at: loop, atNs: 0)
+        }
+        scene.fallbacks.note(group.objectKeys[0], atNs: 10 * Self.second)
+        let increment = call("INCR", 0, at: 10)
+        #expect(excuses.order(of: increment) == (atomicity == .available ? .sloppyQuorum : nil))
+    }
+
+    @Test mutating func `strict order excuses no unknown outcome and no torn transaction`() {
+        var spec = RunSpec(.stalls)
+        spec.isOrderStrict = true
+        let options = plan.options
+        plan = Plan(seed: 1, spec)
+        (plan.options, plan.workloads!.isStrict) = (options, false)
+        call("INCR", 0, 1, at: 10, reply: nil)
+        fail(.down(1), .down(2), at: 10)
+        fork(at: 12)
+        let read = call("GET", 0, at: 20)
+        #expect(excuses.order(of: read) == nil && excuses.tearing(atNs: .max) == nil)
     }
 
     @Test mutating func `a log is excused only by failed disks of its own replicas`() {

@@ -14,7 +14,7 @@ import Testing
     private var cluster: Cluster { scene.cluster }
 
     init() throws {
-        var options = ClusterOptions(comparesTrees: true, featureLevel: .highest)
+        var options = ClusterOptions(mode: .ordered, comparesTrees: true)
         options.consistency = Consistency(r: 2, w: 2, pr: 2, pw: 2, timeoutMs: 1000)
         options.control.settleNs = 0
         scene = Scene(try Cluster(options))

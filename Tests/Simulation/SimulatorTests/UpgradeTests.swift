@@ -6,8 +6,10 @@ import Testing
 @testable import MartletSimulator
 
 @Suite struct UpgradeTests {
+    private let old = FeatureLevel.lowest
+
     /// Three nodes, of which the last runs the previous release.
-    private func mixedCluster(old: FeatureLevel = .initial) throws -> Scene {
+    private func mixedCluster() throws -> Scene {
         var options = Cluster.Options()
         options.builds = [.highest, .highest, old]
         options.featureLevel = old
@@ -29,11 +31,8 @@ import Testing
         return cluster.nodes.map { $0.disk.facts.topology?.featureLevel }
     }
 
-    @Test(arguments: [FeatureLevel.initial, .collections])
-    func `a directory from before finalization rejoins only with the new release`(old: FeatureLevel)
-        throws
-    {
-        let scene = try mixedCluster(old: old)
+    @Test func `a directory from before finalization rejoins only with the new release`() throws {
+        let scene = try mixedCluster()
         let cluster = scene.cluster
         #expect(finalize(cluster) == [old, old, old])
         #expect(cluster.nodes.allSatisfy { $0.disk.facts.directoryLevel == old })
@@ -58,7 +57,7 @@ import Testing
         #expect(finalize(cluster) == [.highest, .highest, .highest])
         cluster.addNode()
         cluster.governance.join(4, at: 1)
-        restart(4, with: .initial, in: cluster)
+        restart(4, with: old, in: cluster)
         #expect(cluster[1].disk.facts.topology?.members.count == 4)
 
         cluster.governance.join(4, at: 1)

@@ -17,20 +17,26 @@ import Testing
         #expect(try RunSpec(.linearizable).run(seed).findings == [])
     }
 
-    @Test func `a stall gives one INCR reply twice at level 4, and not with majorities`() throws {
-        var strict = RunSpec(.stalls)
-        strict.excusesRaces = false
-        var former = strict
-        former.needs.append(.arbiters)
-        let found = try (UInt64(1)...18).first {
-            try former.run($0).findings.first?.checker == "INCR replies distinct"
+    @Test func `strict order finds a reordered pipeline, which is otherwise not checked`() throws {
+        var strict = RunSpec(.races)
+        strict.isOrderStrict = true
+        let seed = try (UInt64(1)...50).first {
+            try "\(strict.run($0).findings)".contains("pipeline is reordered")
         }
-        #expect(try strict.run(try #require(found)).findings == [])
+        #expect(try RunSpec(.races).run(try #require(seed)).findings == [])
+    }
+
+    @Test func `faults are aimed at the steps of a transaction`() throws {
+        var spec = RunSpec(.rounds)
+        spec.features = [.transfers]
+        var made = Tally()
+        for seed in UInt64(1)...4 { made.add(try spec.run(seed).exercise.faults) }
+        for step in ["an intent", "a decision", "a recovery"] { #expect("\(made)".contains(step)) }
     }
 
     @Test func `a replica that is cut off removes no field that was renewed elsewhere`() throws {
         let options = ClusterOptions(
-            nodes: 5, hasDetectors: true, comparesTrees: true, featureLevel: .highest)
+            nodes: 5, mode: .ordered, hasDetectors: true, comparesTrees: true)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         let replicas = cluster.replicas(of: ObjectKey(Array("k".utf8)))

@@ -56,12 +56,8 @@ extension ClusterScenarios.BackupDamageScenarios {
         return node.log
     }
 
-    /// Below feature level 4, backups have the format of RocksDB's backup engine.
-    @Test(arguments: [("private/2/CURRENT", "3"), ("meta/2", "3"), ("manifests/2", "4")])
-    func `a newest backup that lacks a file is not replaced by an older one`(
-        file: String, level: String
-    ) throws {
-        let node = try Server.alone(["feature-level": level])
+    @Test func `a newest backup that lacks a file is not replaced by an older one`() throws {
+        let (node, file) = (try Server.alone(), "manifests/2")
         let all = node.folder.path("backups")
         for name in ["old", "new"] {
             try node.call("SET", "k", name)
@@ -114,20 +110,8 @@ extension ClusterScenarios.BackupDamageScenarios {
         #expect(cluster[1].log.contains("dropped corrupt blocks:"), "\(cluster[1].log)")
     }
 
-    @Test func `a backup that would share a corrupt file with an earlier one fails`() throws {
-        let node = try Server.alone(["feature-level": "3"])
-        let all = node.folder.path("backups")
-        try fill(node)
-        try node.order("backup", all, "--name", "first")
-        try corruptTable(in: all)
-        let run = try node.martletctl("backup", all, "--name", "second")
-        #expect(!run.isSuccess && run.errors.contains("shared_checksum"), "\(run.errors)")
-    }
-
-    @Test(arguments: [("shared_checksum", "3"), ("chunks", "4")])
-    func `list, check and prune go by the backup's own members`(files: String, level: String) throws
-    {
-        let cluster = try Cluster(nodes: 2, ["n": "2", "feature-level": level])
+    @Test func `list, check and prune go by the backup's own members`() throws {
+        let (cluster, files) = (try Cluster(nodes: 2, ["n": "2"]), "chunks")
         let folder = try TemporaryFolder()
         let all = folder.path("all")
         try fill(cluster[0])

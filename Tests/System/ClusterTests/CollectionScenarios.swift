@@ -69,33 +69,6 @@ extension ClusterScenarios.CollectionScenarios {
         try expectState(at: Cluster(nodes: 1, ["restore": folder.path("all")])[0], r: "ALL")
     }
 
-    @Test func `no collection is stored until the upgrade is finalized`() throws {
-        let source = try Server.alone()
-        #expect(try source.call("SADD", "k", "a") == .integer(1))
-        guard case .bulk(let payload) = try source.call("DUMP", "k"),
-            case .bulk(let record) = try source.call("DEXPORT", "k")
-        else { throw Failure("the set cannot be exported") }
-        func command(_ text: String) -> [[UInt8]] {
-            text.split(separator: " ").map { [UInt8]($0.utf8) }
-        }
-        let commands = [
-            command("SADD a a"), command("DCALL W 1 DO SCARD a"),
-            command("RESTORE b 0") + [payload],
-            command("DIMPORT k") + [record],
-        ]
-
-        let node = try Server.alone(["feature-level": "2"])
-        for command in commands {
-            #expect("\(try node.call(command))".contains("needs feature level 3"))
-        }
-        let replies = try node.connect().pipeline([["MULTI"], ["SADD", "a", "a"], ["EXEC"]])
-        #expect(replies[2].isError("EXECABORT"))
-        try node.order("upgrade", "finalize")
-        try wait(for: "the level") { try node.call("SADD", "c", "a") == .integer(1) }
-        for command in commands { #expect(try !node.call(command).isError) }
-        #expect(try node.call("SINTER", "a", "b", "c", "k") == .array([.bulk("a")]))
-    }
-
     @Test func `Redis' encoding settings are accepted and change nothing`() throws {
         let node = try Server.alone()
         let name = "zset-max-ziplist-entries"

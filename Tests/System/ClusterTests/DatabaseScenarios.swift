@@ -98,20 +98,6 @@ extension ClusterScenarios.DatabaseScenarios {
         #expect(try client.call("CLIENT", "INFO").text?.contains(" db=1 ") == true)
     }
 
-    @Test func `there is one database until the upgrade is finalized`() throws {
-        let node = try Server.alone(["feature-level": "2", "flush": "yes"])
-        let commands = ["SELECT 1", "MOVE a 1", "COPY a b DB 1", "DCALL W 1 DO COPY a b DB 1"]
-        for reply in try node.run(in: 0, commands) {
-            #expect(reply.isError("ERR") && "\(reply)".contains("needs feature level 3"))
-        }
-        // A restored member takes its cluster for one at a lower level, and must not flush that.
-        let epoch = try node.metric("martlet_topology_epoch")
-        #expect(try node.run(in: 0, ["SET a 1", "FLUSHDB", "GET a"]) == [.ok, .ok, .null])
-        #expect(try node.metric("martlet_topology_epoch") == epoch)
-        try node.order("upgrade", "finalize")
-        try wait(for: "the level") { try node.call("SELECT", "1") == .ok }
-    }
-
     @Test func `the client library keeps to its database`() async throws {
         let node = try Server.alone(["flush": "yes"])
         var configuration = Martlet.Configuration(nodes: [node.place.client.text])

@@ -129,6 +129,7 @@ extension ClusterScenarios.HintScenarios {
 
     @Test func `without any primary of a key two fallbacks go on by their hints`() throws {
         let cluster = try Cluster(nodes: 5)
+        try cluster[0].order("keyspace", "set", "", "atomicity=available")
         // One slot, so the same primaries.
         let (primaries, others) = try split(cluster, by: "%7Baway%7D:0")
         try #require(primaries.count == 3)

@@ -111,19 +111,6 @@ extension ClusterScenarios.IndexScenarios {
         #expect(try run(target, "FT._LIST") == .array([]))
     }
 
-    @Test func `documents and indexes wait for the upgrade to be finalized`() throws {
-        let node = try Server.alone(["feature-level": "4"])
-        for line in ["JSON.SET book:0 $ {}", "FT.CREATE books SCHEMA year NUMERIC"] {
-            #expect(try run(node, line).text?.contains("level 5") == true)
-        }
-        #expect(try run(node, "EXISTS book:0") == .integer(0))
-        #expect(try node.martletctl("upgrade", "finalize").isSuccess)
-        try wait(for: "level 5") { try run(node, "JSON.SET book:0 $ {}") == .ok }
-        try createIndex(node)
-        try addBooks(node)
-        #expect(try search(node) == result(100, 993, 983))
-    }
-
     @Test func `an evicted key leaves the index`() throws {
         let node = try Server.alone()
         try createIndex(node)

@@ -75,7 +75,7 @@ extension ClusterScenarios.LargeTransactionScenarios {
                 == .integer(Int64(replies.count)))
     }
 
-    @Test func `restarts and the leave of the arbiter keep commands exclusive`() throws {
+    @Test func `restarts and the leave of the first replica keep commands exclusive`() throws {
         let cluster = try Cluster(nodes: 4, ["wal-sync": "1000", "request-timeout-ms": "5000"])
         let ports = Array(cluster.ports[1...])
         let workers = Background {

@@ -148,7 +148,7 @@ extension ClusterScenarios.OrderedModeScenarios {
     }
 
     @Test(arguments: [true, false])
-    func `no command fails when the arbiter dies or hangs`(isKilled: Bool) throws {
+    func `no command fails when the first replica dies or hangs`(isKilled: Bool) throws {
         let cluster = try Cluster(nodes: 3)
         let ports = Array(cluster.ports.dropFirst())
         let commands = (0..<500).map { ["INCR", "count\($0 % 5)"] }

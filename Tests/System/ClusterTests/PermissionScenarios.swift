@@ -75,16 +75,6 @@ extension ClusterScenarios.PermissionScenarios {
         }
     }
 
-    @Test func `a token from before finalization is still used`() throws {
-        let node = try Server.alone(["feature-level": "3"])
-        let user = try node.connect(as: "u", "~n +@all")
-        let once = "DCALL ONCE t UNTIL 4102444800000 DO INCR n"
-        #expect(try user.last(of: once) == .integer(1))
-        try wait(for: "finalization") { try node.martletctl("upgrade", "finalize").isSuccess }
-        #expect(try user.last(of: once) == .integer(1))
-        #expect(try user.call("GET", "n") == .bulk("1"))
-    }
-
     @Test func `a blocked command and a block are denied as a whole`() throws {
         let node = try Server.alone()
         let admin = try node.connect()

@@ -18,7 +18,7 @@ struct BlockingPop: BlockingCommand {
     private var stage = Stage.idle
     private var isRetry = false
     private var isAbandoned = false
-    /// Nil below feature level 4.
+
     private var receipt: [UInt8]?
 
     init(_ pop: MultiPop, isFlat: Bool, timeout: [UInt8]) throws(CommandFailure) {

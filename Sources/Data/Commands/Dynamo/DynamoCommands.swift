@@ -49,7 +49,7 @@ enum DynamoCommands {
             "fence", arity: -2, group: .martlet, since: "0.2.0", flags: [.readonly, .fast],
             categories: [.read, .keyspace, .fast], keys: [KeySpec(at: 1, [.readOnly, .access])],
             complexity: "O(1)", summary: "Get the fencing token of a linearizable key",
-            needsCollections: true, run: .key(fence)),
+            run: .key(fence)),
         CommandSpec(
             "consistency", arity: -1, group: .martlet, since: "0.1.0",
             flags: [.noscript, .loading, .stale, .fast],

@@ -87,9 +87,9 @@ struct IdempotentCall: MultiKeyCommand {
     var isSingleOperation: Bool { plan.isSingleOperation }
     var isTransaction: Bool { plan.isTransaction }
 
-    mutating func scope(toUser id: UInt64, isClaimed: Bool) {
+    mutating func scope(toUser id: UInt64) {
         let own = Array("martlet:once:user:\(id):{".utf8) + key + Array("}".utf8)
-        (key, otherKey) = isClaimed ? (own, key) : (key, own)
+        (key, otherKey) = (own, key)
     }
 
     mutating func select(_ database: Database) { plan.select(database) }

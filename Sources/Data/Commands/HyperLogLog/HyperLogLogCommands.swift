@@ -40,7 +40,7 @@ enum HyperLogLogCommands {
             flags: [.write, .denyoom], categories: [.write],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .insert])],
             summary: "Merge the given HyperLogLog string into a key",
-            isInternal: true, needsCollections: true,
+            isInternal: true,
             run: .key(merge)),
     ]
 

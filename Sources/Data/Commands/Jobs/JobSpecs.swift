@@ -28,12 +28,12 @@ enum JobSpecs {
         CommandSpec(
             "martlet.facts", arity: 2, group: .martlet, since: "0.2.0", flags: [.readonly],
             categories: [.read], keys: [KeySpec(at: 1, [.readOnly])],
-            summary: "Get what a job measures of a key", isInternal: true, needsCollections: true,
+            summary: "Get what a job measures of a key", isInternal: true,
             run: .key { _ in ObjectCommands.inspection { Outcome(KeyFacts.reply($0)) } }),
         CommandSpec(
             "martlet.ifset", arity: 3, group: .martlet, since: "0.2.0", flags: [.readonly],
             categories: [.read], keys: [KeySpec(at: 1, [.readOnly])],
-            summary: "Reply a number if the key exists", isInternal: true, needsCollections: true,
+            summary: "Reply a number if the key exists", isInternal: true,
             run: .key { arguments throws(CommandFailure) in
                 let number = try arguments.requiredInteger(2)
                 return ObjectCommands.inspection { _ in Outcome(.integer(number)) }
@@ -48,14 +48,14 @@ enum JobSpecs {
             flags: [categories.contains(.write) ? .write : .readonly, .noscript, .noMulti],
             categories: categories.union([.keyspace, .slow, .dangerous]),
             complexity: "O(N) in the number of keys, divided among the nodes", summary: summary,
-            needsCollections: true, run: .sessionAlone)
+            run: .sessionAlone)
     }
 
     private static func control(_ name: String, _ arity: Int, _ summary: String) -> CommandSpec {
         CommandSpec(
             "dkeys|" + name, arity: arity, group: .martlet, since: "0.2.0",
             flags: [.readonly, .noscript, .noMulti], categories: [.keyspace, .read, .slow],
-            complexity: "O(N) in the number of nodes", summary: summary, needsCollections: true,
+            complexity: "O(N) in the number of nodes", summary: summary,
             run: .sessionAlone)
     }
 

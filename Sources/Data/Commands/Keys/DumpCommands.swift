@@ -46,7 +46,7 @@ enum DumpCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.overwrite, .update])],
             complexity: "As for RESTORE.",
             summary: "RESTORE, as MIGRATE sends it from a server in cluster mode.",
-            needsCollections: true, run: .key(restore)),
+            run: .key(restore)),
     ]
 
     private struct RestoreRequest {

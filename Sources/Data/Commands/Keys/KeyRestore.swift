@@ -31,7 +31,7 @@ public struct KeyRestore: Sendable {
         "martlet.extend", arity: -8, group: .martlet, since: "0.3.0", flags: [.write, .denyoom],
         categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .insert])],
         summary: "Add a part of a collection that is being restored", isInternal: true,
-        needsCollections: true, run: .key(extend))
+        run: .key(extend))
 
     /// All that most keys need.
     public let first: Operation

@@ -47,7 +47,6 @@ enum RenameCommands {
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .access, .update])],
             complexity: "O(1)",
             summary: "Move a key to another database",
-            needsCollections: true,
             run: .plan(KeyCopy.init(move:))),
     ]
 }

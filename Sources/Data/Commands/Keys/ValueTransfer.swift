@@ -28,14 +28,14 @@ enum ValueTransfer {
             flags: [.write, .denyoom], categories: [.write],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.overwrite, .update])],
             summary: "Replace a key by a collection",
-            isInternal: true, needsCollections: true,
+            isInternal: true,
             run: .key(store)),
         CommandSpec(
             "martlet.drop", arity: 4, group: .martlet, since: "0.2.0",
             flags: [.write], categories: [.write],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .delete])],
             summary: "Delete a collection if its elements and expiry still are those given",
-            isInternal: true, needsCollections: true,
+            isInternal: true,
             run: .key(deleteCollection)),
         KeyRestore.spec,
     ]

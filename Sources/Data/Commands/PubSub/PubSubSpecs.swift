@@ -74,7 +74,7 @@ enum PubSubSpecs {
             categories: [.pubsub, publishes ? .fast : .slow],
             channels: ChannelSpec(kind: kind, action: action),
             complexity: publishes ? "O(1) per node, pattern and receiver" : "O(1) per subscription",
-            summary: summary, needsCollections: true, run: .sessionAlone)
+            summary: summary, run: .sessionAlone)
     }
 
     private static func query(_ name: String, arity: Int, _ since: String, _ summary: String)

@@ -35,13 +35,12 @@ enum ScriptSpecs {
                     "Store a library of functions on all nodes"),
                 subcommand(
                     "function|delete", 3, "7.0.0", [.write], onAllShards, "Delete a library"),
-                // Tools send these two to any server, so they work at every feature level.
+
                 subcommand(
-                    "function|flush", -2, "7.0.0", [.write], onAllShards, "Delete all libraries",
-                    needsCollections: false),
+                    "function|flush", -2, "7.0.0", [.write], onAllShards, "Delete all libraries"),
                 subcommand(
                     "function|list", -2, "7.0.0", [], ["nondeterministic_output_order"],
-                    "List the libraries and their functions", needsCollections: false),
+                    "List the libraries and their functions"),
                 subcommand("function|dump", 2, "7.0.0", [], [], "Serialize all libraries"),
                 subcommand(
                     "function|restore", -3, "7.0.0", [.write, .denyoom], onAllShards,
@@ -75,19 +74,18 @@ enum ScriptSpecs {
             name, arity: -3, group: .scripting, since: since,
             flags: isReadOnly ? flags.union(.readonly) : flags,
             categories: [.slow, .scripting], keys: [KeySpec(countAt: 2, access, notes: notes)],
-            complexity: "Depends on the script.", summary: summary, needsCollections: true,
+            complexity: "Depends on the script.", summary: summary,
             run: .sessionAlone)
     }
 
     private static func subcommand(
         _ name: String, _ arity: Int, _ since: String, _ flags: CommandFlags, _ tips: [String],
-        _ summary: String, needsCollections: Bool = true
+        _ summary: String
     ) -> CommandSpec {
         CommandSpec(
             name, arity: arity, group: .scripting, since: since, flags: flags.union(.noscript),
             categories: [flags.contains(.write) ? .write : [], .slow, .scripting], tips: tips,
-            complexity: "O(N) in the size of the code", summary: summary,
-            needsCollections: needsCollections, run: .sessionAlone)
+            complexity: "O(N) in the size of the code", summary: summary, run: .sessionAlone)
     }
 
     private static func help(_ container: String, _ since: String, _ text: String) -> CommandSpec {

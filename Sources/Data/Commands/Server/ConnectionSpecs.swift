@@ -132,19 +132,17 @@ enum ConnectionSpecs {
                     flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
                     complexity: "O(1)",
                     summary: "Turn invalidation messages for this connection on or off",
-                    needsCollections: true, run: .sessionAlone),
+                    run: .sessionAlone),
                 CommandSpec(
                     "client|caching", arity: 3, group: .connection, since: "6.0.0",
                     flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
                     complexity: "O(1)",
-                    summary: "Choose whether the keys of the next command are tracked",
-                    needsCollections: true),
+                    summary: "Choose whether the keys of the next command are tracked"),
                 CommandSpec(
                     "client|getredir", arity: 2, group: .connection, since: "6.0.0",
                     flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
                     complexity: "O(1)",
-                    summary: "Get the ID of the client that receives the invalidations",
-                    needsCollections: true),
+                    summary: "Get the ID of the client that receives the invalidations"),
                 CommandSpec(
                     "client|trackinginfo", arity: 2, group: .connection,
                     since: "6.2.0",

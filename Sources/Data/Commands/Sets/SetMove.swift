@@ -25,14 +25,14 @@ struct SetMove: MultiKeyCommand {
             flags: [.readonly, .fast], categories: [.read],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readOnly, .access])],
             summary: "Get the version of a set's member",
-            isInternal: true, needsCollections: true,
+            isInternal: true,
             run: .key(readVersion)),
         CommandSpec(
             "martlet.srem", arity: 4, group: .martlet, since: "0.2.0",
             flags: [.write, .fast], categories: [.write],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .delete])],
             summary: "Remove a set's member if it still has the given version",
-            isInternal: true, needsCollections: true,
+            isInternal: true,
             run: .key(removeUnchanged)),
     ]
 

@@ -10,7 +10,6 @@ enum SortCommands {
             keys: [source, patterns, destination],
             complexity: "O(N*log(N)) for N elements, plus one read per element and pattern",
             summary: "List or store the elements of a list, set or sorted set in order",
-            needsCollections: true,
             run: .plan { arguments throws(CommandFailure) in
                 SortPlan(try SortOptions(arguments, mayStore: true))
             }),
@@ -21,7 +20,6 @@ enum SortCommands {
             keys: [source, patterns],
             complexity: "O(N*log(N)) for N elements, plus one read per element and pattern",
             summary: "List the elements of a list, set or sorted set in order",
-            needsCollections: true,
             run: .plan { arguments throws(CommandFailure) in
                 SortPlan(try SortOptions(arguments, mayStore: false))
             }),
@@ -48,11 +46,6 @@ extension CommandID {
 }
 
 extension CommandUse {
-    /// Whether a request has a `keyPatternIndex`, so that its keys are not confined to one slot.
-    public static func readsUnnamedKeys(_ arguments: some RequestArguments) -> Bool {
-        all(in: arguments).contains { $0.keyPatternIndex(in: arguments) != nil }
-    }
-
     /// The index of the first `BY` or `GET` pattern with which the command reads keys that it does
     /// not name. Those can be any keys, in any slot.
     public func keyPatternIndex(in arguments: some RequestArguments) -> Int? {

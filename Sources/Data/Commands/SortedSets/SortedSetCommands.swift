@@ -131,7 +131,7 @@ enum SortedSetCommands {
                 .arityFailure
         }
         guard !withScore || arguments.keyword(3) == "withscore" else { throw .syntax }
-        return KeyOperation(.read, workload: .constant, traits: withScore ? .isRecent : []) {
+        return KeyOperation(.read, workload: .constant) {
             input throws(CommandFailure) in
             guard let set = try input.sortedSet(), let rank = set.rank(of: member) else {
                 return Outcome(withScore ? .nullArray : .null)

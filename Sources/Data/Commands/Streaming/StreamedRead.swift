@@ -8,7 +8,6 @@ public enum StreamedRead {
         name, arity: -4, group: .martlet, since: "0.3.0", flags: [.readonly], categories: [.read],
         keys: [KeySpec(at: 1, [.readOnly, .access])],
         summary: "Read a collection, from a snapshot if the reply is large", isInternal: true,
-        needsCollections: true,
         run: .key { arguments throws(CommandFailure) in
             guard
                 case .key(let inner) = Invocation.interpret(

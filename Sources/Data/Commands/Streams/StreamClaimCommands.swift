@@ -97,9 +97,7 @@ enum StreamClaimCommands {
         }
 
         mutating func finish(_ input: EvaluationInput) -> Mutation? {
-            if !replies.isEmpty || input.storesActiveTime {
-                input.note(consumer: consumer, of: group, isActive: !replies.isEmpty, in: &edits)
-            }
+            input.note(consumer: consumer, of: group, isActive: !replies.isEmpty, in: &edits)
             return edits.mutation
         }
     }

@@ -28,7 +28,7 @@ enum StreamDeletionCommands {
         throws(CommandFailure) -> KeyOperation
     {
         let (policy, ids) = try options(arguments, from: name == nil ? 2 : 3)
-        return KeyOperation(.readModifyWrite, traits: .isRecent) { input throws(CommandFailure) in
+        return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             let stream = try input.stream() ?? .empty
             let group = name.flatMap(stream.group(named:))
             try group?.checkPending(count: ids.count)

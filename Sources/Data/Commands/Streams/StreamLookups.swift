@@ -39,7 +39,7 @@ extension EvaluationInput {
         let old = group.consumer(named: name)
         if let old, !isActive, idleMs(since: old.seenMs) < Self.seenResolutionMs { return }
         var consumer = StreamConsumer(name: name, seenMs: nowMs)
-        if storesActiveTime, !isActive { consumer.activeMs = old?.activeMs }
+        if !isActive { consumer.activeMs = old?.activeMs }
         edits.set(consumer, inGroup: group.state.name)
         edits.createsConsumer = old == nil
     }

@@ -104,9 +104,7 @@ private struct Delivery {
             max(0, countMax - replies.count))
         let entries = try input.entries(of: stream, in: indices)
         replies += entries.map { claimMs == nil ? $0.reply : $0.reply(idleMs: 0, deliveryCount: 0) }
-        if !replies.isEmpty || input.storesActiveTime {
-            input.note(consumer: consumer, of: group, isActive: !replies.isEmpty, in: &edits)
-        }
+        input.note(consumer: consumer, of: group, isActive: !replies.isEmpty, in: &edits)
         guard !replies.isEmpty else { return Outcome(.null, edits.mutation) }
         try group.checkPending(count: replies.count, consumer: consumer)
         let counters = stream.counters

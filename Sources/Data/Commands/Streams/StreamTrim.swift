@@ -86,8 +86,7 @@ struct StreamTrim: Sendable {
     }
 
     var traits: KeyOperation.Traits {
-        policy == .onlyAcknowledged
-            ? [.isRecent, .searchesCollection] : policy == nil ? [] : .isRecent
+        policy == .onlyAcknowledged ? .searchesCollection : []
     }
 
     /// The removals and their number, which exceeds the stream's length if the added entry goes

@@ -40,7 +40,7 @@ enum ComparisonCommands {
     private static func deletion(
         if holds: @escaping @Sendable (EvaluationInput) throws(CommandFailure) -> Bool
     ) -> KeyOperation {
-        KeyOperation(.readModifyWrite, workload: .readsValue, traits: .isRecent) {
+        KeyOperation(.readModifyWrite, workload: .readsValue) {
             input throws(CommandFailure) in
             guard input.exists, try holds(input) else { return Outcome(.integer(0)) }
             return Outcome(.integer(1), .delete)
@@ -49,7 +49,7 @@ enum ComparisonCommands {
 
     private static func deleteIf(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         guard arguments.argumentCount > 2 else {
-            return KeyOperation(.readModifyWrite, workload: .constant, traits: .isRecent) {
+            return KeyOperation(.readModifyWrite, workload: .constant) {
                 Operation("DEL").evaluate($0)
             }
         }
@@ -69,7 +69,7 @@ enum ComparisonCommands {
     }
 
     private static func digest(_: ArgumentList) -> KeyOperation {
-        KeyOperation(.read, traits: .isRecent) { input throws(CommandFailure) in
+        KeyOperation(.read) { input throws(CommandFailure) in
             Outcome(try input.string().map { .bulk(ValueCondition.digest(of: $0.bytes)) } ?? .null)
         }
     }

@@ -95,8 +95,6 @@ struct ConditionalMultiSet: MultiKeyCommand {
     private var options: [[UInt8]] = []
     /// True once the condition is known to hold.
     private(set) var writesBlindly = false
-    /// Whether it is `MSETEX`, which release 0.2.0 does not know.
-    private(set) var isRecent = false
 
     init(ifAbsent arguments: any RequestArguments) throws(CommandFailure) {
         unchecked = try KeyBatches(pairsOf: "msetnx", arguments)
@@ -122,7 +120,7 @@ struct ConditionalMultiSet: MultiKeyCommand {
         if case .expire(let expiry) = parsed.expiry {
             _ = try expiry.positiveTimeMs(nowMs: 0, command: "msetex")
         }
-        isRecent = true
+
         // Of a repeated option the last counts.
         options = words.filter { ![.nx, .xx].contains(Keyword($0)) }.suffix(2)
         unchecked = KeyBatches(arguments, from: 2, step: 2, keyCount: Int(count))

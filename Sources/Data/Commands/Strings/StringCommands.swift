@@ -122,7 +122,7 @@ enum StringCommands {
         var (size, traits) = (value.count, KeyOperation.Traits.mayKeepValue)
         if case .ifValue(let condition) = options.condition {
             size += condition.operand.count
-            if condition.option != .ifEqual { traits.insert(.isRecent) }
+
         }
         return KeyOperation(
             options.isBlind ? .blindWrite : .readModifyWrite, payloadSize: size,

@@ -13,21 +13,9 @@ public struct CommandID: Hashable, Sendable, CaseIterable, CustomStringConvertib
 
     /// Looks up `get` or `client|id`, for a constant next to the spec. The command must exist.
     public init(named name: String) {
-        let spec = CommandTable.find(Array(name.utf8))
+        let spec = CommandTable.peerIndex.specs.first { $0.name == name }
         invariant(spec != nil, "the command table has no '\(name)'")
         rawValue = spec?.id.rawValue ?? 0
-    }
-
-    private static let needingCollections = CommandTable.peerIndex.specs.map(\.needsCollections)
-
-    /// The spec's property of that name, without copying the spec.
-    public var needsCollections: Bool { Self.needingCollections[Int(rawValue)] }
-
-    /// Whether it is refused until the cluster has the feature level of documents and indexes.
-    public var needsDocuments: Bool { Self.needingDocuments[Int(rawValue)] }
-
-    private static let needingDocuments = CommandTable.peerIndex.specs.map {
-        $0.group == .json || $0.group == .search
     }
 
     public var description: String { CommandTable.spec(self).name }

@@ -22,9 +22,6 @@ public struct CommandSpec: Sendable {
     public internal(set) var subcommands: [CommandSpec]
     /// Whether only nodes send it. Clients can neither run nor list it.
     let isInternal: Bool
-    /// Whether it is refused until the cluster has the feature level of collections. The groups of
-    /// the collection types imply it.
-    public let needsCollections: Bool
     /// Set if options may follow the fields.
     let fieldOrder: FieldOrder?
     let implementation: CommandImplementation
@@ -36,7 +33,7 @@ public struct CommandSpec: Sendable {
         flags: CommandFlags, categories: CommandCategories, keys: [KeySpec] = [],
         channels: ChannelSpec? = nil, tips: [String] = [], complexity: String = "", summary: String,
         deprecation: Deprecation? = nil, subcommands: [CommandSpec] = [],
-        isInternal: Bool = false, needsCollections: Bool = false, fieldOrder: FieldOrder? = nil,
+        isInternal: Bool = false, fieldOrder: FieldOrder? = nil,
         run implementation: CommandImplementation = .session
     ) {
         self.name = name
@@ -53,9 +50,6 @@ public struct CommandSpec: Sendable {
         self.deprecation = deprecation
         self.subcommands = subcommands
         self.isInternal = isInternal
-        self.needsCollections =
-            needsCollections
-            || [.hash, .set, .sortedSet, .list, .hyperloglog, .geo, .stream].contains(group)
         self.fieldOrder = fieldOrder
         self.implementation = implementation
     }

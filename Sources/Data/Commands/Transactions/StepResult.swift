@@ -61,7 +61,7 @@ public enum StepResult {
         /// Whether the branch has kept a later time than the step's, which would revive what has
         /// expired.
         public let hasLaterClock: Bool
-        /// Nil unless the step uses the reserve, and from an earlier release.
+        /// Nil unless the step uses the reserve.
         public let space: Space?
 
         public init(output: Reply, hasWrites: Bool, hasLaterClock: Bool, space: Space? = nil) {

@@ -36,7 +36,7 @@ public enum TransactionDecision {
         "martlet.decide", arity: -3, group: .martlet, since: "0.2.0", flags: [.write],
         categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .access, .update])],
         summary: "Commit or abort a transaction, unless it is decided", isInternal: true,
-        needsCollections: true, run: .key(decide))
+        run: .key(decide))
 
     private static func decide(_ arguments: ArgumentList) -> KeyOperation {
         let (commit, abort) = (

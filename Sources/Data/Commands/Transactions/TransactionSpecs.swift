@@ -47,10 +47,10 @@ enum TransactionSpecs {
             "martlet.exec", arity: -3, group: .martlet, since: "0.1.0",
             flags: [.write], categories: [.write],
             keys: [KeySpec(from: 1, last: 0, step: 1, [.readWrite, .access, .update])],
-            summary: "Run commands on keys of one slot in isolation from other clients",
+            summary: "Run a block that a node of release 0.4.0 has forwarded",
             isInternal: true,
-            run: .key(transaction)),
-        TransactionStep.spec, OptimisticRead.wallSpec, OptimisticRead.monotonicSpec,
+            run: .sessionAlone),
+        TransactionStep.spec, OptimisticRead.spec,
         StreamedRead.spec,
         TransactionDecision.spec,
     ]
@@ -59,36 +59,17 @@ enum TransactionSpecs {
         KeyOperation(
             engine: .version, .read, workload: .constant, traits: [.noAccess, .showsContext])
     }
-
-    private static func transaction(_ arguments: ArgumentList) throws(CommandFailure)
-        -> KeyOperation
-    {
-        KeyOperation(try SlotTransaction(arguments, from: 2))
-    }
-}
-
-extension KeyOperation {
-    fileprivate init(_ transaction: SlotTransaction) {
-        self.init(
-            engine: .transaction(transaction), .readModifyWrite, payloadSize: transaction.size,
-            workload: .constant)
-    }
 }
 
 extension Operation {
     /// For `WATCH`: replies with a number that changes with every write to the key.
     public static var version: Operation { Operation("martlet.version") }
-
-    public static func transaction(_ transaction: SlotTransaction) -> Operation {
-        let name = "martlet.exec"
-        let arguments = [Array(name.utf8), []] + transaction.arguments
-        return .command(ParsedCommand(name, arguments, keyIndex: 1, KeyOperation(transaction)))
-    }
 }
 
 extension CommandID {
     public static let multi = CommandID(named: "multi")
     public static let exec = CommandID(named: "exec")
+    public static let forwardedBlock = CommandID(named: "martlet.exec")
     public static let discard = CommandID(named: "discard")
     public static let watch = CommandID(named: "watch")
     public static let unwatch = CommandID(named: "unwatch")

@@ -17,7 +17,8 @@ public final class TransactionStep: Sendable, Equatable {
         ///
         /// - Parameter command: the name of the client's command that it is a part of.
         case run(Operation, command: String)
-        /// Make the record of the branch's writes, and store it as an intent if the ID uses those.
+        /// Make the record of the branch's writes, and store it as an intent under the locks of
+        /// a majority.
         case prepare
         /// Store and replicate the branch, or without one the record.
         case commit(record: [UInt8]?)
@@ -54,16 +55,14 @@ public final class TransactionStep: Sendable, Equatable {
 
     public let id: TransactionID
     public let kind: Kind
-    /// Whether a `run` may add data below the disk floor, and reports to `SpaceBalance`. Earlier
-    /// releases ignore it.
+    /// Whether a `run` may add data below the disk floor, and reports to `SpaceBalance`.
     public let usesReserve: Bool
-    /// Whether a `release` replies `lost` if the key has changed under its locks. From feature
-    /// level 4 on.
+    /// Whether a `release` replies `lost` if the key has changed under its locks.
     public let validates: Bool
     /// Whether a `prepare` of a branch without writes waits until the regions that a write would
-    /// need have what the branch has read. Earlier releases ignore it.
+    /// need have what the branch has read.
     public let confirms: Bool
-    /// The transaction's clock, for a `run` from feature level 4 on; otherwise 0.
+    /// The transaction's clock, for a `run`; otherwise 0.
     public let nowMs: UInt64
     public let payloadSize: Int
 
@@ -73,7 +72,6 @@ public final class TransactionStep: Sendable, Equatable {
         "martlet.step", arity: -3, group: .martlet, since: "0.2.0", flags: [.write],
         categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .access, .update])],
         summary: "Take a step of a transaction on one of its keys", isInternal: true,
-        needsCollections: true,
         run: .key { arguments throws(CommandFailure) in
             let step = try TransactionStep(arguments)
             return KeyOperation(engine: .step(step), step.access)
@@ -113,7 +111,7 @@ public final class TransactionStep: Sendable, Equatable {
         case 1: kind = .begin(leaseMs: leaseMs, mayWrite: flags & 1 != 0, mayWait: flags & 2 != 0)
         case 2:
             guard case .key(let inner) = Invocation.interpret(arguments: Array(rest.dropFirst())),
-                inner.operation.mayRunInTransaction
+                inner.operation.mayRunInBlock
             else { throw .syntax }
             kind = .run(inner.operation, command: String(decoding: rest[0], as: UTF8.self))
         case 3: kind = .prepare
@@ -165,9 +163,19 @@ extension Operation {
     public var mayRunInTransaction: Bool {
         switch engineOperation {
         case nil, .version, .idleTime, .fencingToken: true
-        case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport, .transaction,
+        case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport,
             .step, .evict, .optimisticRead:
             false
+        }
+    }
+
+    /// A `MULTI` block may also have those of them that need nothing but the key's private copy.
+    public var mayRunInBlock: Bool {
+        switch engineOperation {
+        case nil, .version, .idleTime, .fencingToken, .dynamoGet, .dynamoPut, .dynamoDelete,
+            .dynamoExport:
+            true
+        case .dynamoImport, .step, .evict, .optimisticRead: false
         }
     }
 }

@@ -10,23 +10,16 @@ public import MartletRESP
 public enum WatchVersion {
     private static let absentTag: UInt64 = 0xAB5E
 
-    /// - Parameters:
-    ///   - flushStamp: of the cluster's last flush.
-    ///   - tagsAbsent: false while nodes of release 0.1.0 may compute versions too.
-    ///   - isByValue: false while nodes of release 0.2.0 may.
-    public static func of(
-        _ object: borrowing Object, flushStamp: UInt64, nowMs: UInt64, tagsAbsent: Bool,
-        isByValue: Bool = false
-    ) -> Int64 {
+    /// - Parameter flushStamp: of the cluster's last flush.
+    public static func of(_ object: borrowing Object, flushStamp: UInt64, nowMs: UInt64) -> Int64 {
         let flush = flushStamp &* 0x9E37_79B9_7F4A_7C15
-        var version = object.fingerprint ^ flush ^ (object.isExpired(nowMs: nowMs) ? 1 : 0)
-        if isByValue { version = object.valueFingerprint(nowMs: nowMs) ^ flush }
-        if tagsAbsent, !object.isLive(nowMs: nowMs) {
+        var version = object.valueFingerprint(nowMs: nowMs) ^ flush
+        if !object.isLive(nowMs: nowMs) {
             let fingerprint = object.lastingFingerprint
             let tombstone =
                 object.isUnknown ? 0 : (fingerprint ^ fingerprint >> 32) & 0xFFFF_FFFF | 1
             version = absentTag << 48 | (flush >> 48) << 32 | tombstone
-        } else if tagsAbsent, version >> 48 == absentTag {
+        } else if version >> 48 == absentTag {
             version = ~version
         }
         return Int64(bitPattern: version)

@@ -63,9 +63,6 @@ extension Coordination {
         for id in participant.intentRounds.ids {
             participant.noteIntent(id, isStored: false, by: node, &replies, &context)
         }
-        for id in participant.validations.ids {
-            participant.noteValidation(id, isSame: nil, by: node, &replies, &context)
-        }
         for id in ids { backlog.items.append(.lost(id, by: node)) }
         drainBacklog(&store, &context)
     }

@@ -181,7 +181,7 @@ extension Coordination {
         _ key: ObjectKey, of owner: KeyLocks.Owner, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if lockService.unlock(key, of: owner, &reads, &queues, &context) {
+        if lockService.unlock(key, of: owner, &context) {
             grantLocks(on: key, &store, &context)
         }
     }
@@ -205,7 +205,7 @@ extension Coordination {
                 continue
             }
             // It would refuse the proposal. A joining replica's check does not show that.
-            if lock.isOfMajority, context.routing.allReplicas(of: key).isUnverified {
+            if context.routing.allReplicas(of: key).isUnverified {
                 context.refuse(id, .unreadable, link)
                 continue
             }
@@ -221,7 +221,7 @@ extension Coordination {
     mutating func expireLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for (key, lock) in lockService.keyLocks.expired(nowNs: context.now.monotonicNs) {
             guard lockService.expire(lock, on: key, &context) else { continue }
-            if lock.isOfMajority, lock.owner.link == nil, !lock.isGranted {
+            if lock.owner.link == nil, !lock.isGranted {
                 notices.post(.ownLockRefused(round: lock.owner.round), &context)
             }
             unlock(key, of: lock.owner, &store, &context)
@@ -235,7 +235,7 @@ extension Coordination {
     ) {
         // Those that wait go first, or each would be granted in turn.
         let locks = lockService.keyLocks.all.filter {
-            $0.lock.owner.link == link && $0.lock.isOfMajority
+            $0.lock.owner.link == link
         }
         for (key, lock) in locks.filter({ !$0.lock.isGranted }) + locks.filter(\.lock.isGranted)
         where lockService.revoke(lock, on: key, &context) {
@@ -249,7 +249,7 @@ extension Coordination {
     ) {
         stalledPeers.remove(node, &context)
         dropBranches(ofDriver: node, &store, &context)
-        lockService.keyLocks.forget(arbiter: node)
+
         for (key, lock) in lockService.keyLocks.all
         where lock.check?.node == node || lock.claim?.id.driver == node {
             guard lockService.revoke(lock, on: key, &context),

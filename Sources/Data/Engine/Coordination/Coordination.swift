@@ -61,7 +61,6 @@ struct Coordination: Sendable {
     /// Of `reviewStalls`.
     var nextReviewNs: UInt64 = 0
     var nextHoldersReviewNs: UInt64 = 0
-    var levelSwitch: LevelSwitch?
 
     /// The bounds on commands without a reply, and on the size of their values.
     let limits: (count: Int, bytes: Int, smallSize: Int)
@@ -201,10 +200,6 @@ struct Coordination: Sendable {
         switch message {
         case .batchServed(let id, let declined):
             noteBatch(id, declined: declined, by: node, &store, &context)
-        case .same(let id) where FlightKind(of: id) == .validation:
-            participant.noteValidation(id, isSame: true, by: node, &replies, &context)
-        case .differs(let id, let record) where FlightKind(of: id) == .validation:
-            participant.noteValidation(id, copy: record, by: node, &replies, &context)
         case .same(let id):
             noteRead(id, .same, from: node, &store, &context)
             noteLockResponse(id, from: node, &store, &context)
@@ -256,7 +251,7 @@ struct Coordination: Sendable {
             else { return }
             advance(lane, Turn(), &store, &context)
         case .intent: participant.noteIntent(id, isStored: false, by: node, &replies, &context)
-        case .validation: participant.noteValidation(id, isSame: nil, by: node, &replies, &context)
+
         case .batch: dissolve(batch: id, failedAt: node, &store, &context)
         case .handoff, nil: break
         }
@@ -270,7 +265,7 @@ struct Coordination: Sendable {
                 switch FlightKind(of: id) {
                 case .read: reads.rounds.update(id) { $0.readFields() }
                 case .write: writes.rounds.update(id) { $0.readFields() }
-                case .forward, .handoff, .intent, .validation, .batch, nil: nil
+                case .forward, .handoff, .intent, .batch, nil: nil
                 }
             guard let found else { continue }
             sum &+= found.sum
@@ -282,7 +277,7 @@ struct Coordination: Sendable {
     // MARK: Time and deferred work
 
     mutating func notePass(ns: UInt64, now: Now) {
-        replies.transactions.beginPass()
+
         admission.notePass(ns: ns, nowNs: now.monotonicNs)
     }
 
@@ -302,7 +297,7 @@ struct Coordination: Sendable {
         expireBranches(&store, &context)
         expireLocks(&store, &context)
         participant.expireIntentRounds(&replies, &context)
-        participant.expireValidations(&replies, &context)
+
         lockService.intents.tick(&context)
         startupLinks.tick(nowNs: context.now.monotonicNs)
         wakeRetries(&context)
@@ -324,7 +319,7 @@ struct Coordination: Sendable {
         case .ownLockBusy(let id): backOff(behindTransaction: id, &store, &context)
         case .ownLockRefused(let id): backOff(id, &store, &context)
         case .ownLockGranted(let id):
-            if store.hasLaggingKeys { distrustOwnCopyIfLagging(in: id, &store, &context) }
+
             noteLockResponse(id, from: context.routing.node, &store, &context)
         case .keepHint(let key, let record, let target, let write):
             let receipt = write.map {
@@ -368,10 +363,10 @@ extension Coordination {
             min(notices.nextSequence, lockService.notices.nextSequence),
             min(logs.notices.nextSequence, replicaService.notices.nextSequence))
     }
-    @inline(__always) var isTransactionDue: Bool { replies.transactions.isDue }
+
     @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
     @inline(__always) var isBusy: Bool {
-        commandCount > 0 || !replies.transactions.isEmpty || hasLockedKeys || !remoteWrites.isEmpty
+        commandCount > 0 || hasLockedKeys || !remoteWrites.isEmpty
     }
     @inline(__always) var hasLockedKeys: Bool {
         !participant.branches.isEmpty || logs.lockCount > 0
@@ -390,8 +385,7 @@ extension Coordination {
     /// When a tick is needed before the regular one; .max for never.
     @inline(__always)
     var wakeNs: UInt64 {
-        replies.transactions.hasMore
-            ? 0 : min(reads.wakeNs, forwarding.wakeNs, heavyWork.wakeNs, backlog.wakeNs)
+        min(reads.wakeNs, forwarding.wakeNs, heavyWork.wakeNs, backlog.wakeNs)
     }
 
     /// The parts that still hold something. Empty once every command has been answered.
@@ -402,10 +396,10 @@ extension Coordination {
             ("writes to other regions", remoteWrites.commandCount == 0),
             ("proposals", proposals.isEmpty), ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
-            ("transactions", replies.transactions.holdsNothing && participant.branches.isEmpty),
+            ("transactions", participant.branches.isEmpty),
             ("batches of keys", batchRounds.commandCount == 0 && batchRounds.returned.isEmpty),
             ("prepared writes", participant.intentRounds.count == 0),
-            ("validations", participant.validations.count == 0),
+
             ("locks", lockService.keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),
             ("partition logs", logs.replyCount == 0 && logs.lockCount == 0),
             ("repeated commands", undone.isEmpty && replies.repeated.isEmpty),
@@ -418,7 +412,7 @@ extension Coordination: InFlightRequests {
         guard storeWaiters.commandCount == 0 else { return 0 }
         return min(
             reads.rounds.least { $0.isDetached ? .max : $0.replicas.view.epoch },
-            writes.rounds.least { $0.replicas.view.epoch }, replies.transactions.oldestEpoch,
+            writes.rounds.least { $0.replicas.view.epoch },
             participant.branches.all.lazy.map(\.locks.replicas.view.epoch).min() ?? .max,
             lockService.intents.oldestEpoch, remoteWrites.oldestEpoch)
     }

@@ -17,8 +17,9 @@ enum CoordinationError {
         "NOQUORUM", .notDone, "no primary of the key answered, and no fallback has a hint for it")
     static let lockTimeout = Reply.error(
         "NOQUORUM", .notDone, "the key's replicas have not granted its lock in time")
-    static let watchLost = Reply.error(
-        "TRYAGAIN", .notDone, "the transaction has lost its lock on this watched key")
+    static let noMajority = Reply.error(
+        "NOQUORUM", .notDone,
+        "the command needs a majority of the key's primaries, and that cannot be reached")
     static let needsPrimary = Reply.error(
         "NOQUORUM", .notDone, "no primary of the key answered: deletes and TTL changes need one")
     static let needsPrimaryToCommit = Reply.error(
@@ -51,8 +52,8 @@ enum CoordinationError {
         "TRYAGAIN", .notDone,
         "the command timed out waiting for the key's leader, lock or consistency mode change")
     static let blockNotAtomic = Reply.error(
-        "ERR this MULTI block cannot run on linearizable keys: it is too large, or has a command "
-            + "that uses causal contexts")
+        "ERR this MULTI block cannot run on linearizable keys: it has a command that uses "
+            + "causal contexts")
     static let counterForged = Reply.error(
         "ERR the key has a forged causal context: delete it in another consistency mode, "
             + "and wait for tombstone GC"
@@ -71,8 +72,6 @@ enum CoordinationError {
             "no majority has confirmed the key's leader in time")
     }
 
-    /// - Parameter mayHaveRun: always true for a write that a peer has forwarded. A peer of release
-    ///   fe9185f passes this error on for a whole `MSET`, also after writing other keys.
     static func noQuorum(
         _ count: Int, of required: Int, arePrimaries: Bool, ns: UInt64, mayHaveRun: Bool
     ) -> Reply {

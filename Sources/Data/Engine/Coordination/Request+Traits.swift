@@ -43,11 +43,11 @@ extension Request {
     }
 
     /// Replaces an operation that was parsed from its forwarded form by the original.
-    mutating func unwrap(_ now: Now) {
+    mutating func unwrap() {
         if StreamedRead.isWrapped(operation) { kind = .streamedRead }
         if case .step(let step) = operation.engineOperation { operation = .step(step) }
-        if case .optimisticRead(let inner, let start) = operation.engineOperation {
-            (operation, kind) = (inner, .optimisticRead(sinceNs: start.monotonicNs(now)))
+        if case .optimisticRead(let inner, let sinceNs) = operation.engineOperation {
+            (operation, kind) = (inner, .optimisticRead(sinceNs: max(1, sinceNs)))
         }
     }
 
@@ -75,7 +75,7 @@ extension Request {
     var mayBeForwarded: Bool {
         switch origin {
         case .client: true
-        case .peer, .transaction, .probe, .eviction: false
+        case .peer, .probe, .eviction: false
         }
     }
 }

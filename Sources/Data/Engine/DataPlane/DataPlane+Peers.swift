@@ -7,9 +7,6 @@ extension DataPlane {
     mutating func receive(
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {
-        if coordination.levelSwitch != nil {
-            coordination.noteEpoch(header.epoch, of: node, context)
-        }
         guard !coordination.isDuplicate(message, link: link, context.now) else { return }
         receiveOnce(message, from: node, link: link, header)
     }

@@ -142,6 +142,6 @@ extension DataPlane {
                     coordination.restart(&store, &context)
                 }
             }
-        } while coordination.advanceTransactions(&store, &context) || context.notices.pending > 0
+        } while context.notices.pending > 0
     }
 }

@@ -29,9 +29,9 @@ extension DataPlane {
         store.adoptIndexes(topology, &context)
         store.journals.adopt(topology, &context)
         blocking.noteRoutingChange()
-        coordination.followLevel(from: former.featureLevel, context)
+
         coordination.followLogs(&context)
-        if change.isMove { coordination.followMove(change, former: former, &store, &context) }
+        if change.isMove { coordination.followMove(change, &store, &context) }
         if context.routing.regions.coordinatesOthers(than: former.regions) {
             // What the change concerns must not run before the store has followed it.
             coordination.stopCoordinating(where: { !change.concerns($0) }, &store, &context)

@@ -57,6 +57,8 @@ public struct DataPlane: Sendable {
         switch consume event {
         case .requested(let request): coordination.receive(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
+        case .instructed(.forwardedBlockEnded(let origin, let reply)):
+            coordination.respond(to: origin, reply, &context)
         case .instructed(.transactionRecovered(let id, let outcome)):
             coordination.noteRecovered(id, isResolved: outcome == .resolved, &store, &context)
         case .instructed(.leaseRenewed(let id, let ms)):
@@ -163,7 +165,7 @@ public struct DataPlane: Sendable {
         case .passEnding: coordination.sendBatches(&store, &context)
         case .ticked: tick()
         }
-        if context.notices.pending > 0 || coordination.isTransactionDue { deliverNotices() }
+        if context.notices.pending > 0 { deliverNotices() }
     }
 
     /// Brings the objects that the next events will look up into the processor's cache. Changes

@@ -18,9 +18,9 @@ enum ObjectMutation {
 
 extension ObjectMutation {
     /// Whether replicas must report the siblings that it leaves.
-    func isOverwrite(at level: FeatureLevel) -> Bool {
+    var isOverwrite: Bool {
         guard case .plain(let plain) = self else { return false }
-        return level >= .lives ? plain.isOverwrite : plain.isOverwriteAtLevel4
+        return plain.isOverwrite
     }
 }
 

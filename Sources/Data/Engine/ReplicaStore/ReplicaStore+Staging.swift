@@ -83,6 +83,20 @@ extension ReplicaStore {
         staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs, rules: rules)
     }
 
+    /// The same for a write that supersedes what its client has seen.
+    mutating func stage(
+        _ value: [UInt8]?, seen: Sighting, in staged: inout StagedObject,
+        _ context: inout ShardContext
+    ) {
+        let last = staged.entry.object.latestDot(of: context.settings.node)
+        let dot = dots.next(after: last, seen: seen.context, context.now, into: &context.effects)
+        (staged.lastDot, staged.writtenMs, staged.record) = (dot, context.ttlClockMs, nil)
+        let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
+        let rules = retirement.rules(for: .delete, on: &staged.entry, isLocked: true, &context)
+        staged.entry.object.write(value, seen: seen, dot: dot, stamp: stamp, rules: rules)
+        if staged.entry.object.entries.count > 1 { context.counters.siblingsMade += 1 }
+    }
+
     /// Returns a function that makes a write on `staged` off the loop, under the dot that the key's
     /// next write will get. It reserves nothing.
     mutating func precomputation(
@@ -226,8 +240,7 @@ extension StagedObject {
             entry.object.advanceLog(to: counter),
             context.clock.nextStamp(after: latest, context.now)
         )
-        let rules: WriteRules =
-            context.routing.featureLevel >= .lives ? .level5(mayRace: false) : .level4
+        let rules = WriteRules.level5(mayRace: false)
         switch mutation {
         case .plain(let plain):
             entry.object.write(plain, dot: dot, stamp: stamp, nowMs: nowMs, rules: rules)

@@ -405,8 +405,8 @@ struct ReplicaStore: Sendable {
             return .diskFull
         }
         // The result must still fit in a frame.
-        let isPaged = context.routing.featureLevel >= .pagedCollections
-        guard cache.look(handle, { $0.object.canJoin(incoming, isPaged: isPaged) }) else {
+
+        guard cache.look(handle, { $0.object.canJoin(incoming, isPaged: true) }) else {
             return .overloaded
         }
         let wasPruned =
@@ -509,8 +509,7 @@ struct ReplicaStore: Sendable {
     /// The same, unless a deletion has left a TTL. Only that is dropped then, on all replicas
     /// before a later round can purge the rest.
     mutating func purgeOrDropTTL(handle: CacheHandle, _ context: inout ShardContext) {
-        guard context.routing.featureLevel >= .lives,
-            withObject(handle, { [nowMs = context.expiredMs] in $0.hasLeftoverTTL(nowMs: nowMs) })
+        guard withObject(handle, { [nowMs = context.expiredMs] in $0.hasLeftoverTTL(nowMs: nowMs) })
         else { return purge(handle: handle, &context) }
         cache[handle].object.dropLeftovers()
         store(handle: handle, &context)

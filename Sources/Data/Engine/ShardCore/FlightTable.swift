@@ -7,7 +7,7 @@ enum FlightKind: UInt64, Sendable {
     case forward = 2
     case handoff = 3
     case intent = 4
-    case validation = 5
+
     case batch = 6
 
     init?(of id: UInt64) { self.init(rawValue: id >> 32 & 15) }

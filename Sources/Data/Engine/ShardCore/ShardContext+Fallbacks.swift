@@ -14,7 +14,6 @@ extension ShardContext {
     /// a global key, since a cut between regions looks like the loss of one from both sides.
     func isSloppy(_ key: ObjectKey, _ replicas: ReplicaSet) -> Bool {
         if injected(.globalKeysFallBack), isGlobal(key) { return true }
-        if injected(.fallbacksReplaceLivePrimaries), !isGlobal(key) { return true }
         return !isGlobal(key) && (!isOrdered(key) || routing.isMajorityGone(replicas))
     }
 

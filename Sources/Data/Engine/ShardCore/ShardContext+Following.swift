@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPlacement
 internal import MartletRecords
 
 // What changes while the cluster follows a Redis: see `Topology.follower`.
@@ -14,6 +15,9 @@ extension ShardContext {
 }
 
 extension Routing {
-    /// Whether transactions on the key need majorities of its primaries.
-    func isStrict(_ key: ObjectKey) -> Bool { isFollowing || keyspaces.isStrict(key.bytes) }
+    @inline(__always) var mayHaveStrictKeys: Bool { isFollowing || !keyspaces.isEmpty }
+
+    func isStrict(_ key: ObjectKey) -> Bool {
+        isFollowing || key.database != .system && keyspaces.isStrict(key.bytes)
+    }
 }

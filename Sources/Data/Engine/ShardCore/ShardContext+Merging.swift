@@ -3,15 +3,12 @@ internal import MartletMembership
 internal import MartletObjects
 internal import MartletRecords
 
-/// The rules of merging and writing at the cluster's feature level.
+/// The rules of merging and writing.
 extension ShardContext {
     /// Returns whether `object` has changed.
     @inline(__always)
     func merge(_ other: Object, into object: inout Object) -> Bool {
         if injected(.expiresUnseenIncrements) { return object.mergeAtLevel4(other, nowMs: nil) }
-        guard routing.featureLevel >= .lives else {
-            return object.mergeAtLevel4(other, nowMs: expiredMs)
-        }
         return object.merge(other)
     }
 

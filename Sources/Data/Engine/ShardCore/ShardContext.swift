@@ -60,21 +60,21 @@ struct ShardContext: Sendable {
         routing.partitioning.shard(of: partition, among: settings.shards) == settings.shard
     }
 
-    /// Whether commands on the key take locks. Older builds know none. A linearizable key's do
-    /// if its mode changes while they wait.
+    /// Whether commands on the key take locks. A linearizable key's do if its mode changes while
+    /// they wait.
     @inline(__always)
     func isOrdered(_ key: ObjectKey) -> Bool {
-        routing.featureLevel >= .orderedMode
-            && routing.keyspaces.mode(of: key.bytes) ?? settings.mode != .available
+        routing.keyspaces.mode(of: key.bytes) ?? settings.mode != .available
     }
 
-    var usesPages: Bool { routing.featureLevel >= .pagedCollections && settings.pageStorage != nil }
-
-    /// A collection that is not paged must fit a peer frame, with room for merges.
-    var collectionSizeMax: Int {
-        routing.featureLevel >= .pagedCollections
-            ? settings.collectionSizeMax : min(settings.collectionSizeMax, 320 << 20)
+    /// What the key's commands do without a majority of its primaries.
+    func atomicity(of key: ObjectKey) -> Keyspace.Atomicity {
+        if routing.isFollowing { return .strict }
+        guard key.database != .system, isOrdered(key) else { return .available }
+        return routing.keyspaces.atomicity(of: key.bytes) ?? routing.atomicity
     }
+
+    var usesPages: Bool { settings.pageStorage != nil }
 
     // MARK: Time
 
@@ -93,12 +93,6 @@ struct ShardContext: Sendable {
     /// timeout is for running without them.
     static func replicaWaitNs(timeoutMs: UInt32) -> UInt64 {
         UInt64(max(5, min(timeoutMs / 2, 1000))) * 1_000_000
-    }
-
-    /// A client's short timeout does not shorten this: other clients would lose their isolation.
-    @inline(__always)
-    func lockWaitNs(timeoutMs: UInt32) -> UInt64 {
-        Self.replicaWaitNs(timeoutMs: max(timeoutMs, settings.requestTimeoutMs))
     }
 
     /// Gives a new write at least one tick, within which healthy replicas respond.

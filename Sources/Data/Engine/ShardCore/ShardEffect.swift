@@ -1,6 +1,7 @@
 internal import MartletCommands
 public import MartletEssentials
 public import MartletPeerProtocol
+public import MartletPlacement
 public import MartletRESP
 public import MartletRecords
 
@@ -25,6 +26,8 @@ public enum ShardEffect: Sendable {
     /// For the `TransactionJanitor`: this transaction holds locks here, and may have lost its
     /// driver. The janitor's result comes back in `transactionRecovered`.
     indirect case recoverTransaction(TransactionID)
+    /// For the sessions. The reply comes back in `forwardedBlockEnded`.
+    indirect case runForwardedBlock([[UInt8]], in: Database, for: Request.Origin)
     /// For subscribers and tracking clients, while `feedChanged` asks for it.
     indirect case keyChanged(KeyChange, after: Hold)
     /// On the connection that this shard opened to the node.

@@ -102,16 +102,6 @@ public struct ConsistencyRules: Sendable {
         return settings.replaced(by: symbolic).inEachRegion(of: n).quorums
     }
 
-    /// A key of a transaction whose replicas store all its keys. Returns nil, without calling
-    /// `keys`, if all keys have the same replicas.
-    public func narrowest(of keys: () -> [[UInt8]]) -> [UInt8]? {
-        guard tiers.divide(replicas.upperBound) else { return nil }
-        func count(_ key: [UInt8]) -> Int {
-            tiers.counts.count(of: key) + (tiers.next ?? tiers.counts).count(of: key)
-        }
-        return keys().min { count($0) < count($1) }
-    }
-
     /// A sample key for each policy and each replication factor.
     private var samples: [[UInt8]] {
         [[]] + keyspaces.prefixes + tiers.counts.prefixes + (tiers.next?.prefixes ?? [])

@@ -9,8 +9,6 @@ public struct Request: Sendable {
     public enum Origin: Sendable, Hashable {
         case client(UInt64)
         case peer(LinkID, id: UInt64)
-        /// A part of the transaction that this shard runs on keys of the slot.
-        case transaction(slot: UInt16, number: UInt32)
         /// The shard itself: see `FailedWrites`.
         case probe(subject: UInt64)
         /// The shard itself, to keep a size bound; or with 0, to remove expired fields.
@@ -20,8 +18,8 @@ public struct Request: Sendable {
             switch self {
             case .client(let number): .client(number >> 32)
             case .peer(let link, _): .peer(link)
-            case .transaction(let slot, _): .transaction(slot: slot)
-            case .probe, .eviction: .transaction(slot: .max)
+
+            case .probe, .eviction: .shard
             }
         }
     }
@@ -36,10 +34,6 @@ public struct Request: Sendable {
         case optimisticRead(sinceNs: UInt64)
         /// It depends on the key's value, and so locks the key.
         case stateDependent
-        /// A `SlotTransaction`.
-        case block
-        /// A block's read of a watched key, whose lock the block keeps.
-        case watch
         /// The first step of a transaction on the key. Its branch keeps the lock.
         case begin
         /// A later step, which has the lock or does without it.
@@ -51,7 +45,7 @@ public struct Request: Sendable {
             switch (left, right) {
             case (.plain, .plain), (.streamedRead, .streamedRead),
                 (.stateDependent, .stateDependent),
-                (.block, .block), (.watch, .watch), (.begin, .begin), (.step, .step):
+                (.begin, .begin), (.step, .step):
                 true
             case (.optimisticRead(let leftNs), .optimisticRead(let rightNs)): leftNs == rightNs
             case (_, _): false
@@ -75,7 +69,7 @@ public struct Request: Sendable {
     public var key: ObjectKey
     public var operation: Operation
     public var consistency: Consistency
-    /// Its sender sets the kinds of reads and of a block's parts, and the engine the others.
+    /// Its sender sets the kinds of reads, and the engine the others.
     package var kind = Kind.plain
     /// The part of its timeout that a large transaction has added for its size. Its own data may
     /// stall a node for so long.

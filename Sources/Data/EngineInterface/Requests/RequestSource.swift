@@ -4,5 +4,5 @@ public import MartletPeerProtocol
 public enum RequestSource: Sendable, Hashable {
     case client(UInt64)
     case peer(LinkID)
-    case transaction(slot: UInt16)
+    case shard
 }

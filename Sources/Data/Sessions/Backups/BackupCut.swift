@@ -52,10 +52,6 @@ public final class BackupCut {
     private static func refusal(of members: [NodeNumber], in region: String?, _ topology: Topology)
         -> String?
     {
-        guard topology.featureLevel >= .consistentBackups else {
-            return FeatureLevel.consistentBackups.refusal(
-                of: "a point-in-time backup", at: topology.featureLevel)
-        }
         let (present, active) = (Set(members), Set(topology.activeMembers.map(\.number)))
         guard !members.isEmpty, present.count == members.count, present.isSubset(of: active) else {
             return "the membership has changed"

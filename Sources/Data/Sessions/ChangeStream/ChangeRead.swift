@@ -34,11 +34,6 @@ final class ChangeRead {
     private(set) var isWaiting = false
 
     static func begin(_ arguments: [[UInt8]], for session: ClientSession) {
-        let level = session.desk.featureLevel
-        guard level >= .changeStream else {
-            let reason = FeatureLevel.changeStream.refusal(of: "DCHANGES", at: level)
-            return session.answer(.error("ERR " + reason))
-        }
         do throws(CommandFailure) {
             let read = try ChangeRead(ChangesRequest(arguments: arguments), session)
             session.changeRead = read

@@ -51,10 +51,9 @@ public final class FeedAnnouncer {
 }
 
 extension ClientDesk {
-    /// Members of an earlier release know no feed.
+
     var ownFeedInterest: FeedInterest {
-        guard hasCollections else { return .none }
-        return FeedInterest(
+        FeedInterest(
             events: node.keyEventClasses,
             tracks: shared.trackedKeys.counts.clients > 0)
     }

@@ -29,7 +29,7 @@ struct AccessCommands: CommandHandler {
     // MARK: Changes
 
     private func setUser(_ name: [UInt8], rules: [[UInt8]]) {
-        guard isAllowedByFeatureLevel("ACL SETUSER") else { return }
+
         let deadlineNs = desk.loop.now.monotonicNs + UserChange.durationNsMax
         UserChange(name: name, rules: rules, number: reserveReply(), deadlineNs: deadlineNs)
             .propose(on: desk)
@@ -39,24 +39,13 @@ struct AccessCommands: CommandHandler {
         guard !names.contains(User.defaultName) else {
             return answer(.error("ERR The 'default' user cannot be removed"))
         }
-        guard isAllowedByFeatureLevel("ACL DELUSER") else { return }
+
         // Also those unknown here: this node may not have heard of them yet.
         let possible = Array(Set(names.filter { $0.count <= UserRecord.nameSizeMax }))
         let count = possible.count { users[$0] != nil }
         let number = reserveReply()
         desk.change(.deleteUsers(possible), answering: number) {
             $0.sessions.complete(number, .integer(Int64(count)))
-        }
-    }
-
-    /// Answers the command if it is not.
-    private func isAllowedByFeatureLevel(_ command: String) -> Bool {
-        do throws(TopologyRefusal) {
-            try desk.host.topology.require(.topologySections, for: command)
-            return true
-        } catch {
-            answer(.error("ERR \(error)"))
-            return false
         }
     }
 

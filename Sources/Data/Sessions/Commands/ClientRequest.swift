@@ -99,7 +99,7 @@ extension ClientRequest {
 extension ClientDesk {
     /// Nil unless the ID belongs to another member that can be asked about it.
     func otherNode(ofClient id: Int64) -> NodeNumber? {
-        guard featureLevel >= .nodeRequests, let node = ClientID.node(of: id), node != host.number,
+        guard let node = ClientID.node(of: id), node != host.number,
             host.topology.member(node) != nil
         else { return nil }
         return node

@@ -50,11 +50,7 @@ struct ConnectionCommands: CommandHandler {
 
     private func select(_ text: [UInt8]) {
         do throws(CommandFailure) {
-            let database = try Database(argument: text)
-            if database != .zero, let refusal = session.refusalOfDatabases() {
-                return answer(refusal)
-            }
-            session.options.database = database
+            session.options.database = try Database(argument: text)
             answer(.ok)
         } catch {
             answer(.error(error.text))

@@ -82,11 +82,6 @@ struct FollowingCommands: CommandHandler {
 
     private func requireFollower(_ id: [UInt8]) throws(Refusal) {
         let topology = desk.host.topology
-        do {
-            try topology.require(.following, for: "following a Redis")
-        } catch {
-            throw Refusal("\(error)")
-        }
         guard topology.follower == id else {
             throw Refusal(.error("NOFOLLOWER", .notDone, "this is not the cluster's follower"))
         }
@@ -99,9 +94,6 @@ struct FollowingCommands: CommandHandler {
             throw Refusal("'\(name.printable)' is an unknown command or has an unknown subcommand")
         }
         if let refusal = session.refusalByRules(of: command) { throw Refusal(refusal) }
-        if let id = CommandUse(in: command)?.spec.id, let refusal = desk.refusal(ofDocuments: id) {
-            throw Refusal(refusal)
-        }
         let invocation = Invocation.interpret(arguments: command.values)
         if case .failure(let reply) = invocation { throw Refusal(reply) }
         return invocation
@@ -136,7 +128,7 @@ struct FollowingCommands: CommandHandler {
             if let request = run.request {
                 keys.append(request.objectKey)
             } else {
-                let queued = QueuedTransaction.Command(command.values, id, invocation) { _ in true }
+                let queued = QueuedTransaction.Command(command.values, id, invocation)
                 keys += queued.keys(in: database).map(\.objectKey)
             }
         }

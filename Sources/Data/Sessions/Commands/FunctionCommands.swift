@@ -104,7 +104,7 @@ struct FunctionCommands: CommandHandler {
         guard arguments.count == 2 || ["sync", "async"].contains(Keyword(arguments[2])) else {
             return answer(.error("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"))
         }
-        guard desk.hasCollections else { return answer(.ok) }
+
         let sequence = deferReply()
         // In Redis no function is running when a flush returns.
         desk.scripts.exchange.broadcast(.kill(functions: true)) { _ in

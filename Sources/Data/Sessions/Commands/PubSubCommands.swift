@@ -171,7 +171,7 @@ struct PubSubCommands: CommandHandler {
             replies.map { if case .array(let items) = $0 { items } else { [] } }
         }
         let own = desk.serve(request)
-        guard desk.hasCollections, !desk.configuration.isClusterMode else {
+        guard !desk.configuration.isClusterMode else {
             return answer(combine(lists([own])))
         }
         let finish = done ?? { [sequence = deferReply()] in complete(sequence, $0) }

@@ -80,10 +80,7 @@ struct TransactionCommands: CommandHandler {
             session.reject(command, denial.reply)
             return true
         }
-        let queued = QueuedTransaction.Command(words, command, invocation) {
-            desk.planner.plan($0, ArgumentList(words), size: 0, in: session.options.database)
-                == .direct
-        }
+        let queued = QueuedTransaction.Command(words, command, invocation)
         answer(
             state.queued?.append(
                 queued, parsed: invocation, sizeMax: desk.configuration.commandBytesMax) ?? .ok)
@@ -187,21 +184,6 @@ struct TransactionCommands: CommandHandler {
             state.execution?.expect(.command(place))
             let words = commands[place].words
             session.perform(.interpret(arguments: words), ArgumentList(words))
-        case .slots(let groups):
-            for places in groups {
-                state.execution?.expect(.commands(places))
-                submitSlot(places.map { commands[$0] })
-            }
-        case .guardedSlot(let places, let watches):
-            state.execution?.expect(.guarded(places))
-            submitSlot(places.map { commands[$0] }, watches: watches)
-        case .check(let watches):
-            for watch in watches {
-                state.execution?.expect(.unchanged(watch.version))
-                submitPart(
-                    KeyRequest(
-                        key: watch.key.bytes, operation: .version, database: watch.key.database))
-            }
         }
     }
 
@@ -222,6 +204,7 @@ struct TransactionCommands: CommandHandler {
             mayWrite: part.mayWrite, size: size, consistency: wanted, for: session)
         transaction.script = scripts
         transaction.mayRunUnprotected = part.mayRunUnprotected && scripts == nil
+        transaction.isBestEffort = part.isBestEffort
         return transaction
     }
 
@@ -295,29 +278,9 @@ struct TransactionCommands: CommandHandler {
         session.pending.command = nil
     }
 
-    /// Hands commands on keys of one slot to their coordinator.
-    private func submitSlot(_ commands: [QueuedTransaction.Command], watches: [WatchedKey] = []) {
-        let transaction = SlotTransaction(
-            watches: watches.map { .init(key: $0.key.bytes, version: $0.version) },
-            commands: commands.map { .init(words: $0.words, quorums: quorums($0)) })
-        let narrowest = desk.rules.narrowest {
-            watches.map(\.key.bytes) + commands.flatMap { CommandTable.keys(in: $0.words) }
-        }
-        let key = narrowest ?? CommandTable.keys(in: commands[0].words)[0]
-        submitPart(KeyRequest(key: key, operation: .transaction(transaction)))
-    }
-
     private func submitPart(_ request: KeyRequest) {
         let sequence = session.pending.append(
             .waiting, bytes: request.operation.payloadSize, startedNs: desk.loop.now.monotonicNs)
         session.submit(request, sequence)
-    }
-
-    /// The numbers that a queued command runs under: the greatest of its keys'.
-    private func quorums(_ command: QueuedTransaction.Command) -> Quorums {
-        let wanted = command.consistency.map { consistency.overridden(by: $0) } ?? consistency
-        // Without keyspaces they are the same for every key.
-        let keys = desk.hasKeyspaces ? CommandTable.keys(in: command.words) : [[]]
-        return desk.rules.strictest(wanted, of: keys)
     }
 }

@@ -36,7 +36,7 @@ final class BlockedCommand {
         self.session = session
         self.sequence = sequence
         plan = progress.plan
-        if session.desk.featureLevel >= .popReceipts { plan.askForReceipts() }
+        plan.askForReceipts()
         let loop = session.desk.index
         waiter = RequestNumber(loop: loop, session: session.index, sequence: sequence).rawValue
         keys = wait.keys.map { ObjectKey($0, in: session.options.database) }

@@ -45,39 +45,6 @@ extension ClientSession {
         if options.replyMode == .skipThis { options.replyMode = .on }
     }
 
-    /// The error for the command in the parser if it needs a feature level that the
-    /// cluster lacks. Members of an earlier release would not know it.
-    func refusalByFeatureLevel(of command: CommandID, _ invocation: Invocation) -> Reply? {
-        let inner =
-            command == .dynamoCall || command == .dynamoGlobal
-            ? CommandUse.all(in: input.parser).last?.spec.id : command
-        if let inner, let refusal = desk.refusal(ofDocuments: inner) { return refusal }
-        if let refusal = desk.refusal(ofRecent: invocation, command) { return refusal }
-        guard !desk.hasCollections else { return nil }
-        guard let inner, inner.needsCollections else {
-            guard case .plan(let plan) = invocation, plan.namedDatabase ?? .zero != .zero else {
-                return nil
-            }
-            return refusalOfDatabases()
-        }
-        do throws(TopologyRefusal) {
-            try desk.host.topology.require(.collections, for: inner.description.uppercased())
-            return nil
-        } catch {
-            return .error("ERR \(error)")
-        }
-    }
-
-    /// The error for another database than 0, unless the cluster has them.
-    func refusalOfDatabases() -> Reply? {
-        do throws(TopologyRefusal) {
-            try desk.host.topology.require(.databases, for: "a nonzero database")
-            return nil
-        } catch {
-            return .error("ERR DB index is out of range: \(error)")
-        }
-    }
-
     // MARK: The commands
 
     /// Of commands that are not about keys.
@@ -113,19 +80,5 @@ extension ClientSession {
         if id == .command { options.slotMap.isRouting = true }
         if let reply = CommandTable.reply(to: id, arguments) { return answer(reply) }
         SessionCommands.carryOut(id, arguments, for: self)
-    }
-}
-
-extension ClientDesk {
-    func refusal(ofDocuments command: CommandID) -> Reply? {
-        guard featureLevel < .documents, command.needsDocuments else { return nil }
-        let subject = command.description.uppercased()
-        return .error("ERR " + FeatureLevel.documents.refusal(of: subject, at: featureLevel))
-    }
-
-    func refusal(ofRecent invocation: Invocation, _ command: CommandID) -> Reply? {
-        guard featureLevel < .recentCommands, invocation.isRecent else { return nil }
-        let subject = "this form of \(command.description.uppercased())"
-        return .error("ERR " + FeatureLevel.recentCommands.refusal(of: subject, at: featureLevel))
     }
 }

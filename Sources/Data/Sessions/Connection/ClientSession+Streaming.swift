@@ -35,7 +35,7 @@ struct SessionStreaming {
 /// Writes large replies part by part, as the client reads them.
 extension ClientSession {
     func mayStream(_ operation: Operation) -> Bool {
-        StreamedRead.accepts(operation) && desk.featureLevel >= .pagedCollections
+        StreamedRead.accepts(operation)
             && transaction.execution == nil && options.replyMode == .on
     }
 

@@ -202,11 +202,6 @@ public final class ClientSession {
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
         if access.isScreened, !screen(invocation) || !trackCommand() { return }
-        if desk.featureLevel < .documents, let command,
-            let refusal = refusalByFeatureLevel(of: command, invocation)
-        {
-            return reject(command, refusal)
-        }
         if desk.isFollowing, let command, isRefusedWhileFollowing {
             return reject(command, FollowingSpecs.readOnly)
         }
@@ -257,7 +252,7 @@ public final class ClientSession {
     private func perform(_ invocation: Invocation) {
         switch invocation {
         case .key(let request):
-            let isFrequency = pending.command == .objectFrequency && desk.hasCollections
+            let isFrequency = pending.command == .objectFrequency
             let sequence = pending.append(
                 .waiting, .request(request), bytes: input.parser.commandSize,
                 startedNs: desk.loop.now.monotonicNs)

@@ -48,10 +48,6 @@ public final class ClientDesk {
     private(set) var hasKeyspaces = false
     /// See `Topology.follower`.
     private(set) var isFollowing = false
-    /// Whether the cluster is known to have the feature level of collections.
-    private(set) var hasCollections = false
-    /// Of the topology, which is too large to fetch for each command.
-    private(set) var featureLevel = FeatureLevel.lowest
     var indexes: Indexes { host.topology.indexes }
     private(set) var partitioning = Partitioning(count: Partitioning.countMin)
     /// Whether this loop's shard is the whole cluster.
@@ -125,8 +121,7 @@ public final class ClientDesk {
         self.rules = rules
         hasKeyspaces = rules.dependsOnKey
         let topology = host.topology
-        (featureLevel, partitioning) = (topology.featureLevel, topology.partitioning)
-        hasCollections = featureLevel >= .collections
+        partitioning = topology.partitioning
         isFollowing = topology.isFollowing
         isDeparting =
             topology.member(host.number)?.isLeaving == true

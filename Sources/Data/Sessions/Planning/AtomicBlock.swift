@@ -8,46 +8,70 @@ internal import MartletRecords
 ///
 /// All commands on keys form one transaction. A command without keys runs after it, or before it if
 /// it comes first or the transaction needs its effect. Only where neither order gives the right
-/// result, as for `FLUSHDB` between two writes, is the block split.
+/// result, as for `FLUSHDB` between two writes, is the block split. One that is too large runs as
+/// several transactions, one after another.
 struct AtomicBlock {
+    /// See `Transaction` and `Operation.mayRunInBlock`.
+    struct Terms {
+        var mayRunUnprotected: Bool
+        let isBestEffort: Bool
+        let allowsCausal: Bool
+    }
     /// The commands that wait for the end of the current part.
     private struct Deferred {
         var places: [Int] = []
         var flushed: Set<Database> = []
         /// Those that change scripts or functions.
         var code: [Int] = []
-        /// The keys of `DGET`, `DPUT` and the like, which cannot run in a transaction.
+        /// The keys of commands such as `DIMPORT`, which cannot run in a transaction.
         var causalKeys: Set<TransactionKey> = []
     }
 
     private(set) var plan: ExecPlan
     /// Whether some commands on keys run outside the first transaction.
     private(set) var isSplit = false
+    private(set) var splitReason = "it uses keys after a flush, or scripts after changing them"
 
     private let commands: [QueuedTransaction.Command]
-    private var mayRunUnprotected: Bool
+    private var terms: Terms
     private var part = ExecPlan.Part()
     private var deferred = Deferred()
     private var setting: ConsistencyOverride
     private var keys: Set<TransactionKey>
     private var hasTransaction = false
 
-    /// Nil if there are too many keys, or a key of a command such as `DPUT` is also watched or used
-    /// by another kind of command.
-    init?(_ block: BlockPlanner, keysMax: Int, mayRunUnprotected: Bool) {
-        (commands, setting) = (block.commands, block.consistency)
-        self.mayRunUnprotected = mayRunUnprotected
+    private init(_ block: BlockPlanner, _ terms: Terms) {
+        (commands, setting, self.terms) = (block.commands, block.consistency, terms)
         plan = ExecPlan(commandCount: commands.count)
         keys = Set(block.watches.map(\.key))
         (part.watches, part.keys) = (block.watches, block.watches.map(\.key.objectKey))
+    }
+
+    /// Nil if there are too many keys.
+    init?(_ block: BlockPlanner, _ terms: Terms, keysMax: Int) {
+        self.init(block, terms)
         for (place, database) in block.databases.enumerated() {
-            guard add(place, in: database), keys.count <= keysMax else { return nil }
+            add(place, in: database)
+            guard keys.count <= keysMax else { return nil }
         }
-        guard !keys.isEmpty || deferred.causalKeys.isEmpty else { return nil }
         endPart()
     }
 
-    private mutating func add(_ place: Int, in database: Database) -> Bool {
+    /// Ends each part once it has so many keys, or 16 MiB.
+    init(_ block: BlockPlanner, _ terms: Terms, partKeysMax: Int) {
+        self.init(block, terms)
+        var size = 0
+        for (place, database) in block.databases.enumerated() {
+            add(place, in: database)
+            size += commands[place].size
+            guard keys.count >= partKeysMax || size >= 16 << 20 else { continue }
+            endPart()
+            (keys, size) = ([], 0)
+        }
+        endPart()
+    }
+
+    private mutating func add(_ place: Int, in database: Database) {
         let command = commands[place]
         let invocation = Invocation.interpret(arguments: command.words)
         var (item, script) = (CommandList.Item.failure(.null), ScriptCall?.none)
@@ -63,24 +87,34 @@ struct AtomicBlock {
             addKeyless(id, place, in: database)
             if injected(.splitsBlocks) { endPart() }
             if injected(.splitsBlocks) { hasTransaction = false }
-            return true
+            return
         case .failure(let reply): item = .failure(reply)
         case .key, .plan:
             let name = command.id?.description ?? ""
-            guard let run = CommandRun(invocation, named: name, in: database) else {
+            guard
+                let run = CommandRun(
+                    invocation, named: name, in: database, allowsCausal: terms.allowsCausal)
+            else {
                 deferred.places.append(place)
                 deferred.causalKeys.formUnion(named)
-                noteSplit(mayWrite: mayWrite)
-                return keys.isDisjoint(with: named)
+                splitReason =
+                    terms.allowsCausal
+                    ? "it has DIMPORT or DCALL ONCE" : "it has DGET, DPUT, DDEL, DEXPORT or DIMPORT"
+                // A `DPUT` that escapes a watch overwrites nothing that its client has not seen.
+                return noteSplit(
+                    mayWrite: mayWrite
+                        && CommandRun(invocation, named: name, in: database, allowsCausal: true)
+                            == nil
+                )
             }
             item = .command(run)
             if let id = command.id,
                 RequestPlanner.replacesSource(CommandTable.spec(id), keys: named)
             {
-                mayRunUnprotected = false
+                terms.mayRunUnprotected = terms.isBestEffort
             }
         }
-        guard deferred.causalKeys.isDisjoint(with: named) else { return false }
+        if !deferred.causalKeys.isDisjoint(with: named) { endPart() }
         if part.places.isEmpty { runLeadingCommands() }
         let isFlushed =
             script == nil
@@ -90,13 +124,13 @@ struct AtomicBlock {
         if hasTransaction { noteSplit(mayWrite: mayWrite) }
         if mayWrite { plan.listings.probe(named, before: place, in: &part) }
         if let script { (item, part.hasScripts) = (.script(script), true) }
-        if part.settings.last != setting { part.settings.append(setting) }
+        let wanted = command.consistency.map(setting.overridden) ?? setting
+        if part.settings.last != wanted { part.settings.append(wanted) }
         part.places.append(place)
         part.items.append(item)
         part.keys += named.map(\.objectKey)
         part.mayWrite = part.mayWrite || mayWrite
         keys.formUnion(named)
-        return true
     }
 
     /// A command on keys runs outside the first transaction.
@@ -154,7 +188,7 @@ struct AtomicBlock {
 
     private mutating func endPart() {
         plan.listings.endPart(&part)
-        part.mayRunUnprotected = mayRunUnprotected
+        (part.mayRunUnprotected, part.isBestEffort) = (terms.mayRunUnprotected, terms.isBestEffort)
         if !part.places.isEmpty || !part.watches.isEmpty {
             plan.steps.append(.transaction(part))
             hasTransaction = true

@@ -16,7 +16,7 @@ extension ClientSession {
         command.select(options.database)
         // Of these, only `DCALL ONCE` cannot be a part of a transaction.
         if !command.mayRunInTransaction {
-            command.scopeToken(toUser: user.id, isClaimed: desk.featureLevel >= .userTokens)
+            command.scopeToken(toUser: user.id)
         }
         schedule.longCommandStartNs = desk.loop.readMonotonicNs()
         let words = PendingReplies.Words.list(input.parser.shownWords())

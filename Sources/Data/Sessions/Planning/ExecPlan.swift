@@ -11,12 +11,6 @@ struct ExecPlan {
         case transaction(Part)
         /// A command that runs as it would outside a block.
         case command(Int)
-        /// Groups of commands that run side by side, each as a `SlotTransaction`.
-        case slots([[Int]])
-        /// A `SlotTransaction` that checks the watched keys first. If it fails, so does the block.
-        case guardedSlot([Int], [WatchedKey])
-        /// Ends the block if one of these keys has changed. It takes no locks.
-        case check([WatchedKey])
     }
 
     /// The commands of one transaction.
@@ -33,6 +27,8 @@ struct ExecPlan {
         /// Whether no earlier step has an effect, so that its failure is the reply to `EXEC`.
         var isFirst = true
         var mayRunUnprotected = false
+        /// See `Transaction.isBestEffort`.
+        var isBestEffort = false
     }
 
     var steps: [Step] = []
@@ -41,11 +37,6 @@ struct ExecPlan {
     var writesUnguarded = false
 
     init(commandCount: Int) { listings = DeferredListings(commandCount: commandCount) }
-
-    /// Whether one slot's coordinator runs the whole block.
-    var isOneSlot: Bool {
-        if steps.count == 1, case .guardedSlot = steps[0] { true } else { false }
-    }
 
     var hasTransaction: Bool {
         steps.contains { if case .transaction = $0 { true } else { false } }

@@ -13,39 +13,15 @@ struct QueuedTransaction {
     struct Command {
         let words: [[UInt8]]
         let id: CommandID?
-        /// The slot of all its keys, if that slot's coordinator can run it.
-        private(set) var slot: UInt16?
         /// What it asks for itself.
         private(set) var consistency: ConsistencyOverride?
-        /// Whether it works with a causal context, and so cannot run in a transaction.
-        private(set) var isCausal = false
         /// The database of its last key, if it names one.
         private var namedDatabase: Database?
 
-        /// Finds out now what `EXEC` needs to know: by then there may be 100,000 commands.
-        ///
-        /// - Parameter isDirect: whether a multi-key command needs no transaction.
-        init(
-            _ words: [[UInt8]], _ id: CommandID?, _ invocation: Invocation,
-            isDirect: (MultiKeyPlan) -> Bool
-        ) {
+        init(_ words: [[UInt8]], _ id: CommandID?, _ invocation: Invocation) {
             (self.words, self.id) = (words, id)
-            switch invocation {
-            case .key(let request):
-                (slot, consistency) = (Position(of: request.key).slot, request.consistency)
-                isCausal = !request.operation.mayRunInTransaction
-            // A slot's coordinator orders its locks within one database, and could deadlock.
-            case .plan(let plan) where plan.namedDatabase != nil: namedDatabase = plan.namedDatabase
-            // In a block that runs in parts, these are transactions of their own.
-            case .plan(let plan)
-            where id.map(RequestPlanner.writesWhatItReads) == true && !isDirect(plan):
-                break
-            case .session(let id, _) where id.runsScript: break
-            case .plan, .session, .failure:
-                if CommandUse.readsUnnamedKeys(ArgumentList(words)) { break }
-                let slots = CommandTable.keys(in: words).lazy.map { Position(of: $0).slot }
-                if let first = slots.first, slots.allSatisfy({ $0 == first }) { slot = first }
-            }
+            if case .key(let request) = invocation { consistency = request.consistency }
+            if case .plan(let plan) = invocation { namedDatabase = plan.namedDatabase }
         }
 
         var mayWrite: Bool {

@@ -30,17 +30,10 @@ final class RequestPlanner {
 
     /// The size up to which a command or a `MULTI` block is a transaction.
     struct Bounds: Sendable {
-        static let intents = Bounds(
-            keys: Transaction.keysMax, commands: QueuedTransaction.countMax, bytes: 256 << 20)
-        /// Below feature level 4, where a commit record holds all writes.
-        static let commitRecord = Bounds(keys: 16_384, commands: 32_768, bytes: 64 << 20)
-        static let bulkInCommitRecord = Bounds(
-            keys: 1024, commands: 8192, bytes: TransactionStep.recordsSizeMax)
-
-        var keys: Int
+        var keys = Transaction.keysMax
         /// A block's commands are parsed in one pass of the loop.
-        let commands: Int
-        let bytes: Int
+        let commands = QueuedTransaction.countMax
+        let bytes = 256 << 20
     }
 
     /// The reply to a request that would run key by key while a cut fails some of its writes.
@@ -54,22 +47,25 @@ final class RequestPlanner {
     private static let singleStepWrites =
         blindWrites + ["lmpop", "zmpop", "xreadgroup"].map(CommandID.init(named:))
 
-    let bounds: Bounds
+    let bounds = Bounds()
     /// For loads and reads of ordered keys, whose writes depend on no read.
-    private(set) var bulkBounds: Bounds
+    private(set) var bulkBounds = Bounds()
     private let keyspaces: Keyspaces
+    /// Of the keys whose keyspace sets none.
+    private let atomicity: Keyspace.Atomicity
+    /// Whether a node of release 0.4.0 may coordinate a key.
+    private(set) var mayMeetPreviousRelease = false
     private let hasLinearizableKeys: Bool
     /// Nil in a cluster of one region.
     private var scopes: ScopeRules?
     private let mode: (TransactionKey) -> ConsistencyMode
 
     init(
-        hasLinearizableKeys: Bool, level: FeatureLevel = .highest,
+        hasLinearizableKeys: Bool, atomicity: Keyspace.Atomicity = .majority,
         keyspaces: Keyspaces = Keyspaces(), bulkKeysMax: Int? = nil,
         mode: @escaping (TransactionKey) -> ConsistencyMode
     ) {
-        (bounds, bulkBounds) =
-            level >= .intents ? (.intents, .intents) : (.commitRecord, .bulkInCommitRecord)
+        self.atomicity = atomicity
         if let bulkKeysMax { bulkBounds.keys = bulkKeysMax }
         self.keyspaces = keyspaces
         self.hasLinearizableKeys = hasLinearizableKeys
@@ -79,11 +75,12 @@ final class RequestPlanner {
     convenience init(_ topology: Topology, _ settings: SessionSettings) {
         let setting = settings.consistencyMode
         self.init(
-            hasLinearizableKeys: topology.linearizable.isUsed, level: topology.featureLevel,
+            hasLinearizableKeys: topology.linearizable.isUsed, atomicity: topology.atomicity,
             keyspaces: topology.keyspaces, bulkKeysMax: settings.bulkKeysMax
         ) {
             topology.mode(of: $0.bytes, in: $0.database, otherwise: setting)
         }
+        mayMeetPreviousRelease = topology.featureLevel < .sixth
         if topology.regions.areSeveral { scopes = ScopeRules(topology) }
     }
 
@@ -107,6 +104,12 @@ final class RequestPlanner {
 
     func isStrict(_ key: [UInt8]) -> Bool { keyspaces.isStrict(key) }
 
+    /// Whether the key refuses transactions while a majority of its primaries is gone.
+    func needsMajority(_ key: ObjectKey) -> Bool {
+        keyspaces.atomicity(of: key.bytes) ?? atomicity != .available
+            && mode(TransactionKey(key)) != .available
+    }
+
     func hasStrictKey(among keys: some Sequence<TransactionKey>) -> Bool {
         !keyspaces.isEmpty && keys.contains { isStrict($0.bytes) }
     }
@@ -127,7 +130,7 @@ final class RequestPlanner {
     }
 
     /// Whether a multi-key command can lose another client's write unless it is isolated.
-    static func writesWhatItReads(_ id: CommandID) -> Bool {
+    private static func writesWhatItReads(_ id: CommandID) -> Bool {
         CommandTable.spec(id).flags.contains(.write) && !blindWrites.contains(id)
     }
 

@@ -11,8 +11,6 @@ struct TransactionExecution {
         /// The same for the step that checks the watched keys. Anything else ends the block.
         case guarded([Int])
         case command(Int)
-        /// A watched key, which must still have this version.
-        case unchanged(Int64)
         /// A key that is to be watched.
         case version(TransactionKey)
     }
@@ -85,9 +83,9 @@ struct TransactionExecution {
         defer { answered += 1 }
         var reply = reply
         let size = reply.memorySize
-        // The coordinator of one slot has kept the same bound.
+
         let isTooMuch =
-            !plan.isOneSlot && bytes - baseBytes + size > TransactionStep.repliesBytesMax
+            bytes - baseBytes + size > TransactionStep.repliesBytesMax
         if isTooMuch, !replies.isEmpty, !reply.isError {
             reply = TransactionStep.repliesTooLarge
         } else {
@@ -99,14 +97,8 @@ struct TransactionExecution {
                 for place in places { replies[place] = reply }
             }
         case .guarded(let places):
-            // A reply from another node does not tell one kind of null from the other.
-            if !distribute(reply, to: places, ns: ns) {
-                result = reply == .null ? .nullArray : reply
-            }
+            if !distribute(reply, to: places, ns: ns) { result = reply }
         case .command(let place): (replies[place], durationsNs[place]) = (reply, ns)
-        case .unchanged(let version):
-            guard !WatchVersion.isUnchanged(since: version, reply) else { break }
-            result = reply.isError ? reply : .nullArray
         case .version(let key):
             guard case .integer(let version) = reply else {
                 result = reply

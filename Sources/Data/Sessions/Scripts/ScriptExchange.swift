@@ -81,9 +81,8 @@ final class ScriptExchange {
         ask(request) { note($0, isOwn: false) }
     }
 
-    /// Members of an earlier release would not know the request.
     private func ask(_ request: ScriptRequest, done: @escaping ([Reply]) -> Void) {
-        guard desk.hasCollections else { return done([]) }
+
         desk.askMembers(request.words) { done($0.replies) }
     }
 

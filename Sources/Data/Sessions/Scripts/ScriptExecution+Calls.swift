@@ -25,8 +25,6 @@ extension ScriptExecution {
         if desk.isMonitored { desk.publish(arguments, of: session, byScriptIn: database) }
         current = (spec.id, desk.loop.now.monotonicNs)
         let invocation = Invocation.interpret(ofScript: arguments)
-        if let refusal = desk.refusal(ofDocuments: spec.id) { return .reply(refusal) }
-        if let refusal = desk.refusal(ofRecent: invocation, spec.id) { return .reply(refusal) }
         switch invocation {
         case .failure(let error): return .reply(error)
         case .session(let id, _): return effect(ofKeyless: id, words)
@@ -108,9 +106,7 @@ extension ScriptExecution {
 
     private func select(_ text: [UInt8]) -> Reply {
         do throws(CommandFailure) {
-            let selected = try Database(argument: text)
-            if selected != .zero, let refusal = session.refusalOfDatabases() { return refusal }
-            database = selected
+            database = try Database(argument: text)
             return .ok
         } catch {
             return .error(error.text)
@@ -136,7 +132,7 @@ extension ScriptExecution {
     private func countReceivers(of channel: Subscription) -> Effect {
         let own = desk.serve(.receivers(channel))
         if let known = receiverCounts?[channel] { return .reply(known) }
-        guard receiverCounts != nil, desk.featureLevel >= .nodeRequests,
+        guard receiverCounts != nil,
             desk.host.topology.members.count > 1
         else { return .reply(own) }
         let startNs = desk.loop.now.monotonicNs

@@ -54,7 +54,7 @@ extension Driver {
         guard group.spansKeys else { return writeSeparately() }
         if injected(.commitsWithoutDecision) { return writeSeparately() }
         let read = unwritten
-        guard id.usesIntents, hasStrictKey else {
+        guard hasStrictKey else {
             // One write is atomic.
             return prepare(written.count > 1 ? written : [], releasing: read) { [self] results in
                 if written.count > 1 { notePrepared(results) } else { writeSeparately() }
@@ -77,7 +77,7 @@ extension Driver {
     ) {
         guard !prepared.isEmpty || !read.isEmpty else { return next([]) }
         for key in read { group.keys.values[key].isHeld = false }
-        let releases = items(.release(mayCommit: false), on: read, validates: id.usesIntents)
+        let releases = items(.release(mayCommit: false), on: read, validates: true)
         desk.batches.send(items(.prepare, on: prepared) + releases, for: sender) {
             [self] replies in
             var results: [StepResult.Prepare] = []
@@ -138,8 +138,8 @@ extension Driver {
 
     // MARK: Two phases
 
-    /// Records without an intent go into the decision: those of linearizable keys, and all below
-    /// feature level 4.
+    /// Records without an intent go into the decision: those of linearizable keys, and of keys
+    /// that were locked at their coordinator alone.
     private func notePrepared(_ results: [StepResult.Prepare]) {
         var (writes, hasAllRecords) = ([TransactionDecision.Write](), true)
         for (key, result) in zip(written, results) {
@@ -151,6 +151,15 @@ extension Driver {
             } else if !result.isReplicated {
                 hasAllRecords = false
             }
+        }
+        if needsMajority, !id.isLinearizable,
+            !results.prefix(written.count).allSatisfy(\.isReplicated)
+        {
+            return fail(StepFailure(TransactionStep.unavailable))
+        }
+        // No replica waits for a decision, and its majority is likely to be missing too.
+        if !results.contains(where: \.isReplicated), !needsMajority, !needsOtherRegions {
+            return writeUndecided(.noDecision)
         }
         let size = writes.reduce(0) { $0 + $1.record.count }
         if hasAllRecords, size <= TransactionStep.recordsSizeMax { return decide(writes) }
@@ -177,17 +186,13 @@ extension Driver {
         }
     }
 
-    /// Whether a decision fails with `unavailable` if a majority of its primaries is gone. Below
-    /// that level, a majority that is gone cannot be told from one that is slow.
-    private var reportsLostMajority: Bool { desk.featureLevel >= .proposals }
-
     private func noteUndecided(
         _ writes: [TransactionDecision.Write]?, _ failure: StepFailure, retries: Int
     ) {
         let isRefused = writes != nil && failure.isNotDone
-        let lacksMajority = failure.cause == (reportsLostMajority ? .unavailable : .noQuorum)
+
         // Only a failure during the commit can still leave a part of the transaction.
-        if isRefused, lacksMajority, !mustBeAtomic, !needsOtherRegions {
+        if isRefused, failure.cause == .unavailable, !needsMajority, !needsOtherRegions {
             writeUndecided(.noDecision)
         } else if retries < Self.retriesMax {
             decide(isRefused ? writes : nil, retries: retries + 1)
@@ -199,7 +204,7 @@ extension Driver {
     }
 
     private func writeUndecided(_ fallback: AtomicityFallback) {
-        for member in group.members { member.transaction.session.noteNotAtomic(fallback) }
+        for member in group.members { member.transaction.noteNotAtomic(fallback) }
         write(written, hasDecision: false)
     }
 
@@ -233,9 +238,7 @@ extension Driver {
                 }
             }
             // Storing a record again changes nothing.
-            if retries <= Self.retriesMax,
-                id.usesIntents || rest.allSatisfy({ group.keys.values[$0].record != nil })
-            {
+            if retries <= Self.retriesMax {
                 return write(rest, hasDecision: hasDecision, retries: retries)
             }
             guard hasDecision else {
@@ -249,14 +252,9 @@ extension Driver {
         }
     }
 
-    /// The keys stay blocked until the transaction is recovered: by their intents, or else by
-    /// their locks.
+    /// Their intents keep the keys blocked until the transaction is recovered.
     private func leaveToRecovery(_ error: Reply) {
-        guard !id.usesIntents else {
-            return releaseAll(mayCommit: true) { self.finish { _ in error } }
-        }
-        desk.janitor.recover(id, isOwn: true)
-        finish { _ in error }
+        releaseAll(mayCommit: true) { self.finish { _ in error } }
     }
 }
 

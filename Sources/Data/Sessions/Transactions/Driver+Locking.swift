@@ -86,11 +86,9 @@ extension Driver {
         let startNs = desk.loop.readMonotonicNs()
         tryLocks(keys) { [self] busy in
             guard busy.isEmpty else { return restart() }
-            if id.usesIntents {
-                group.first.script?.extendLimit(
-                    ns: desk.loop.readMonotonicNs() - startNs + UInt64(keys.count)
-                        * Self.keyAllowanceNs)
-            }
+            group.first.script?.extendLimit(
+                ns: desk.loop.readMonotonicNs() - startNs + UInt64(keys.count) * Self.keyAllowanceNs
+            )
             next()
         }
     }
@@ -117,7 +115,7 @@ extension Driver {
             }
         }
         // The ID cannot change once a lock has it.
-        if !hasBegun, desk.featureLevel >= .intents {
+        if !hasBegun {
             let partition = desk.partitioning.partition(
                 of: (loggedKey ?? group.keys.keys[keys[0]]).position)
             id.decisionSlot = desk.partitioning.slots(of: partition).lowerBound

@@ -48,7 +48,7 @@ final class Driver {
 
     private var attempts = 0
     private var startedNs: UInt64 = 0
-    /// The time that all commands see; 0 before the locks are held, and below feature level 4.
+    /// The time that all commands see; 0 before the locks are held.
     private var nowMs: UInt64 = 0
     /// Whether an undeclared key has expired between `nowMs` and its lock. The attempt is then
     /// void, but continues, so that the next one can lock all its keys before it reads the clock.
@@ -60,14 +60,12 @@ final class Driver {
     init(_ group: TransactionGroup, _ desk: ClientDesk) {
         let first = group.first
         (self.group, self.desk, id) = (group, desk, desk.janitor.nextID())
-        sender = RequestBatches.Sender(session: first.session.index, consistency: first.consistency)
+        sender = RequestBatches.Sender(session: first.sessionIndex, consistency: first.consistency)
         loggedKey = desk.planner.firstLinearizable(of: first.keys)
         (isLocal, createdNs) = (first.isLocal, desk.loop.now.monotonicNs)
         let timeoutMs = max(first.consistency.timeoutMs ?? 0, desk.configuration.requestTimeoutMs)
-        // Without renewals, a millisecond for the steps on each key.
-        let stepsMs = desk.featureLevel >= .intents ? 0 : first.keys.count
         leaseMs = UInt32(
-            clamping: max(Self.leaseMsMin, 3 * timeoutMs, stepsMs) + (first.script?.limitMs ?? 0))
+            clamping: max(Self.leaseMsMin, 3 * timeoutMs) + (first.script?.limitMs ?? 0))
     }
 
     /// - Parameter key: a busy key to wait for first, on behalf of its line.
@@ -92,8 +90,7 @@ final class Driver {
 
     /// One step may move all of a large transaction's data, and hold its loops meanwhile.
     private func extendTimeouts() {
-        guard id.usesIntents,
-            allowanceMs > Int(sender.allowanceMs) + desk.configuration.requestTimeoutMs / 2
+        guard allowanceMs > Int(sender.allowanceMs) + desk.configuration.requestTimeoutMs / 2
         else { return }
         sender.allowanceMs = UInt32(clamping: allowanceMs)
         renewLease()
@@ -108,6 +105,11 @@ final class Driver {
     /// Whether it fails rather than give up atomicity.
     var mustBeAtomic: Bool { id.isLinearizable || hasStrictKey }
 
+    /// Whether it fails rather than go on without a majority.
+    var needsMajority: Bool {
+        mustBeAtomic || group.keys.keys.contains(where: desk.planner.needsMajority)
+    }
+
     var hasStrictKey: Bool {
         desk.isFollowing || group.first.body is CheckpointedBatch
             || desk.hasKeyspaces && group.keys.keys.contains { desk.planner.isStrict($0.bytes) }
@@ -118,7 +120,7 @@ final class Driver {
         for member in group.members {
             member.transaction.script?.checkLimits(nowNs: desk.loop.now.monotonicNs)
         }
-        guard hasBegun, id.usesIntents,
+        guard hasBegun,
             desk.loop.now.monotonicNs >= startedNs + LeaseRenewal.ageNsMin
         else { return }
         // After a lost message it may be waiting, through others, for a leftover lock of its own.
@@ -152,7 +154,11 @@ final class Driver {
         case .separate(_, let reply?) where group.members.count == 1: end(reply)
         case .separate: dissolve()
         case .finished where hasTwoClocks && !desk.isFollowing: fail(.lost)
-        case .finished where balance?.mayCommit == false: end(TransactionStep.diskFull)
+        case .finished where balance?.mayCommit == false:
+            guard group.members.count == 1, group.first.isBestEffort else {
+                return end(TransactionStep.diskFull)
+            }
+            fallBack(.noQuorum, or: TransactionStep.diskFull)
         case .finished:
             if group.startedCount < group.members.count { dismiss { _ in true } }
             confirmUnchanged(then: commit)
@@ -161,7 +167,7 @@ final class Driver {
 
     private func send(_ calls: [TransactionGroup.Call]) {
         if allowanceMs > 0 { extendTimeouts() }
-        if nowMs == 0, id.usesIntents { nowMs = desk.host.now.wallMs }
+        if nowMs == 0 { nowMs = desk.host.now.wallMs }
         let items = calls.map { call in
             let step = TransactionStep(
                 id, .run(call.operation, command: call.command), usesReserve: balance != nil,
@@ -200,11 +206,24 @@ final class Driver {
         case .compute(let work):
             desk.longCommands.compute(work, on: desk) { self.runUnprotected([]) }
         case .finished(let reply), .aborted(let reply): finish { _ in reply }
-        case .requests(let requests, _):
-            let items = requests.map {
-                RequestBatches.Item(key: $0.objectKey, operation: $0.operation)
-            }
-            desk.batches.send(items, for: sender, isPaced: true, done: runUnprotected)
+        case .requests(let requests, _): sendUnprotected(requests[...], after: [])
+        }
+    }
+
+    /// Each request has its own quorums again, not the highest of its block.
+    private func sendUnprotected(_ requests: ArraySlice<KeyRequest>, after replies: [Reply]) {
+        guard let first = requests.first else { return runUnprotected(replies) }
+        let alike = requests.prefix { $0.consistency == first.consistency }
+        var sender = sender
+        if let session = group.first.session, group.first.isBestEffort {
+            sender.consistency = session.consistency
+        }
+        if let own = first.consistency {
+            sender.consistency = sender.consistency.overridden(by: own)
+        }
+        let items = alike.map { RequestBatches.Item(key: $0.objectKey, operation: $0.operation) }
+        desk.batches.send(items, for: sender, isPaced: true) {
+            self.sendUnprotected(requests[alike.endIndex...], after: replies + $0)
         }
     }
 
@@ -225,9 +244,13 @@ final class Driver {
         guard group.members.count == 1 else { return dissolve() }
         switch failure.cause {
         case .unavailable: fallBack(.noQuorum, or: failure.clientError(.notDone))
-        case .diskFull where desk.featureLevel >= .diskReserve && balance == nil:
+        case .diskFull where balance == nil:
             balance = SpaceBalance()
             restart()
+        case .permanent where failure.isUnknownStep:
+            fallBack(.splitBlock, or: failure.clientError(.notDone))
+        case .permanent where group.first.isBestEffort, .noQuorum where group.first.isBestEffort:
+            fallBack(.noQuorum, or: failure.clientError(.notDone))
         case .permanent: end(failure.clientError(.notDone))
         case .busy, .lost, .needsLog, .needsGlobalDecision, .tooLarge, .noQuorum, .overloaded,
             .diskFull, .other:
@@ -251,12 +274,13 @@ final class Driver {
     }
 
     private func fallBack(_ fallback: AtomicityFallback, or error: Reply) {
-        guard group.first.mayRunUnprotected, !mustBeAtomic else { return end(error) }
+        guard group.first.mayRunUnprotected, fallback == .noQuorum ? !needsMajority : !mustBeAtomic
+        else { return end(error) }
         if group.first.mayWrite {
             if fallback == .noQuorum, needsOtherRegions { return end(error) }
             if hasKey(where: \.isCutOff) { return end(RequestPlanner.cutOff) }
         }
-        group.first.session.noteNotAtomic(fallback)
+        group.first.noteNotAtomic(fallback)
         group.restart()
         // A lock whose release is lost must expire, since the commands would wait for it.
         hasBegun = false
@@ -291,7 +315,7 @@ final class Driver {
         for transaction in group.remove(where: isDismissed) {
             desk.scheduler.release(transaction, nil)
         }
-        if !group.members.isEmpty { sender.session = group.first.session.index }
+        if !group.members.isEmpty { sender.session = group.first.sessionIndex }
     }
 
     /// Discards all writes. Each member runs again alone, so that only the one at fault suffers.

@@ -1,7 +1,7 @@
 internal import MartletEngineInterface
 internal import MartletEssentials
 
-/// Tells every shard that a transaction is still running. From feature level 4 on.
+/// Tells every shard that a transaction is still running.
 ///
 /// It is sent once a second and only for slow transactions, so its cost does not depend on the
 /// number of their keys.

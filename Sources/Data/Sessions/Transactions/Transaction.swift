@@ -32,7 +32,9 @@ final class Transaction {
     static let failuresMax = 8
     private static let deferralsMax = 3
 
-    let session: ClientSession
+    /// Nil for a block that another node has forwarded.
+    let session: ClientSession?
+    let desk: ClientDesk
     var body: any TransactionBody
     /// The keys to lock at the start. Others are locked when they are met.
     let keys: [ObjectKey]
@@ -48,6 +50,9 @@ final class Transaction {
     var script: ScriptTransaction?
     /// Whether the body runs key by key if it cannot be atomic.
     var mayRunUnprotected = false
+    /// Whether it promises no atomicity, like a block of `available` keys. It then runs key by key
+    /// whenever it cannot get its locks, and that is not counted.
+    var isBestEffort = false
     /// Takes the reply; nil afterwards.
     var done: ((Reply) -> Void)?
 
@@ -63,20 +68,35 @@ final class Transaction {
     var lane: TransactionLane?
 
     /// - Parameter consistency: its quorums, beyond the connection's.
-    init(
+    convenience init(
         _ body: any TransactionBody, keys: [ObjectKey], mayWrite: Bool, size: Int,
         consistency: ConsistencyOverride? = nil, for session: ClientSession
     ) {
+        self.init(
+            body, keys: keys, mayWrite: mayWrite, size: size,
+            consistency: consistency.map(session.consistency.overridden) ?? session.consistency,
+            session.desk, session)
+    }
+
+    init(
+        _ body: any TransactionBody, keys: [ObjectKey], mayWrite: Bool, size: Int,
+        consistency: ConsistencyOverride, _ desk: ClientDesk, _ session: ClientSession?
+    ) {
         (self.body, self.keys, self.mayWrite, self.size) = (body, keys, mayWrite, size)
-        self.session = session
-        self.consistency = consistency.map(session.consistency.overridden) ?? session.consistency
-        isLinearizable = session.desk.planner.firstLinearizable(of: keys) != nil
-        isLocal = session.desk.planner.areLocal(keys)
-        needsEachRegion = session.desk.planner.needEachRegion(keys)
+        (self.consistency, self.desk, self.session) = (consistency, desk, session)
+        isLinearizable = desk.planner.firstLinearizable(of: keys) != nil
+        isLocal = desk.planner.areLocal(keys)
+        needsEachRegion = desk.planner.needEachRegion(keys)
         isLong = keys.count > 4 * TransactionGroup.keysMax || size > 16 * TransactionGroup.bytesMax
         // `NOLOOP` must know whose write it is.
-        isAlone = isLong || session.tracking != nil
-        session.tracking?.hasTransacted = true
+        isAlone = isLong || session?.tracking != nil
+        session?.tracking?.hasTransacted = true
+    }
+
+    var sessionIndex: Int { session?.index ?? RequestNumber.ownSession }
+
+    func noteNotAtomic(_ fallback: AtomicityFallback) {
+        if !isBestEffort { session?.noteNotAtomic(fallback) }
     }
 
     /// Whether its driver waits for its busy keys, instead of going on without it.

@@ -54,9 +54,17 @@ struct CommandRun: TransactionBody, Sendable {
 
     /// Nil unless it is a command on keys that may run in a transaction. A blocking command tries
     /// its keys once.
-    init?(_ invocation: Invocation, named name: String, in database: Database) {
+    ///
+    /// - Parameter allowsCausal: see `Operation.mayRunInBlock`.
+    init?(
+        _ invocation: Invocation, named name: String, in database: Database,
+        allowsCausal: Bool = false
+    ) {
         switch invocation {
-        case .key(let request) where request.operation.mayRunInTransaction: original = .key(request)
+        case .key(let request)
+        where allowsCausal
+            ? request.operation.mayRunInBlock : request.operation.mayRunInTransaction:
+            original = .key(request)
         case .plan(var plan) where plan.mayRunInTransaction:
             plan.select(database)
             original = .plan(plan)

@@ -16,7 +16,7 @@ struct TransactionCall: MultiKeyCommand {
     private var startedNs: UInt64?
 
     init(_ transaction: Transaction) {
-        self.transaction = transaction.session.desk.loop.confine(transaction)
+        self.transaction = transaction.desk.loop.confine(transaction)
         isOptimistic = transaction.mayRunOptimistically
     }
 
@@ -42,10 +42,10 @@ struct TransactionCall: MultiKeyCommand {
             return .later
         case .finished(let reply), .aborted(let reply): return .finished(reply)
         case .requests(var requests, _):
-            let sinceNs = startedNs ?? max(1, transaction.session.desk.loop.now.monotonicNs)
+            let sinceNs = startedNs ?? max(1, transaction.desk.loop.now.monotonicNs)
             startedNs = sinceNs
             let wanted =
-                transaction.consistency == transaction.session.consistency
+                transaction.consistency == transaction.session?.consistency
                 ? nil : transaction.consistency
             for index in requests.indices {
                 guard OptimisticRead.accepts(requests[index].operation) else { return takeLocks() }

@@ -13,7 +13,7 @@ final class TransactionJanitor {
 
     private struct Recovery {
         let id: TransactionID
-        /// Whether this node is its driver and its commit record has all writes. The janitor then
+        /// Whether its driver has ended, and its commit record has all writes. The janitor then
         /// tries until it succeeds, and forgets it afterwards.
         var isOwn: Bool
         /// .max while its requests are in flight.
@@ -48,7 +48,7 @@ final class TransactionJanitor {
             driver: desk.host.number, run: run << 8 | UInt64(desk.index & 0xFF), serial: 0)
         // In a larger cluster the other replicas have kept the locks, and one sweep is enough.
         let isAlone = desk.host.topology.activeMembers.count == 1
-        guard start.wasUnclean, desk.hasCollections, isAlone || desk.index == 0 else { return }
+        guard start.wasUnclean, isAlone || desk.index == 0 else { return }
         (sweepDueNs, holdsClients) = (0, isAlone)
         if holdsClients { desk.pause(.all, ms: Self.sweepPauseMs) }
     }
@@ -102,20 +102,22 @@ final class TransactionJanitor {
         }
     }
 
-    /// Finds the commit records that this node's earlier runs have stored below feature level 4.
+    /// Finds the commit records of transactions below feature level 4, which have no intents. Their
+    /// driver may be a member that is away.
     private func sweep() {
         sweepDueNs = .max
+        let topology = desk.host.topology
         sendAll(
-            TransactionDecision.list(
-                of: lastID.driver, usesLogs: desk.host.topology.linearizable.isUsed)
+            topology.members.flatMap {
+                TransactionDecision.list(of: $0.number, usesLogs: topology.linearizable.isUsed)
+            }
         ) { [self] lists, failed in
             // Nodes that have restarted together must not keep overloading each other in step.
             sweepFailures += 1
             sweepDueNs =
                 failed.isEmpty
                 ? nil : nowNs + (1 + desk.random.next() % min(sweepFailures, 16)) * Self.pauseNs
-            for id in lists.flatMap(TransactionDecision.committed)
-            where id.run >> 8 != lastID.run >> 8 { recover(id, isOwn: true) }
+            for id in lists.flatMap(TransactionDecision.committed) { recover(id, isOwn: true) }
         }
     }
 

@@ -153,7 +153,7 @@ final class TransactionScheduler {
         lane.runningCount -= 1
         guard lane.runningCount == 0 else { return }
         // What a client has pipelined behind this one does not outlive it.
-        if reply != nil, transaction.session.state.isGone {
+        if reply != nil, transaction.session?.state.isGone == true {
             for rest in lane.queue where rest.done != nil {
                 rest.finish(ScriptTransaction.clientGone)
             }

@@ -11,12 +11,6 @@ extension Mutation {
         case .edit, .replace: true
         }
     }
-
-    /// Whether it writes a record that needs the feature level of documents.
-    public var writesDocument: Bool {
-        if case .edit(.document) = self { return true }
-        return if case .replace(.document, _) = self { true } else { false }
-    }
 }
 
 extension Value {

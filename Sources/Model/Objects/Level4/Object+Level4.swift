@@ -103,9 +103,4 @@ extension Mutation {
     /// Creating a key as 0 prepares it for increments, and must not undo those that another region
     /// has made meanwhile. Any other `SET NX` is a plain `SET`.
     static func startsCounterAtLevel4(_ value: [UInt8]) -> Bool { value.elementsEqual("0".utf8) }
-
-    public var isOverwriteAtLevel4: Bool {
-        guard case .assign(let value, _, ifAbsent: true) = self else { return isOverwrite }
-        return !Self.startsCounterAtLevel4(value)
-    }
 }

@@ -82,7 +82,7 @@ struct BackupReader {
         _ body: (ObjectKey, Object?) throws(StorageError) -> Void
     ) throws(StorageError) {
         var merge = BackupMerge(
-            parts, flushStamp: topology.flushStamp, level: topology.featureLevel,
+            parts, flushStamp: topology.flushStamp,
             verifiesPages: isLenient)
         while true {
             let next = merge.next(where: isWanted) {

@@ -87,11 +87,6 @@ final class BackupSchedule: BackupTransport, Sendable {
             configuration.backupDestination, cluster: topology.clusterID.description,
             nodes: topology.activeMembers.map { Int($0.number.rawValue) }, self)
         do throws(BackupRun.Failure) {
-            guard topology.featureLevel >= .consistentBackups else {
-                throw BackupRun.Failure(
-                    FeatureLevel.consistentBackups.refusal(
-                        of: "a scheduled backup", at: topology.featureLevel))
-            }
             let made = try run.make(
                 named: nil, keeping: configuration.backupsKept, isAtOneInstant: true)
             services.log.info(

@@ -154,15 +154,12 @@ extension BackupTask {
     /// A partition that has moved is only with its new replicas, so such backups of several members
     /// are complete together only if all were made under one topology.
     func makeAlone(_ name: String) throws(StorageError) {
-        if store.directory == nil { try requireLevel(for: "a backup to S3") }
+
         try prepare(name)
         let before = topology
         let note = note(
             name, epoch: before.epoch, members: before.activeMembers.map { Int($0.number.rawValue) }
         )
-        guard before.featureLevel >= .consistentBackups else {
-            return try makeInEarlierFormat(note)
-        }
         let pin = try keeper.makePin(for: nil, epoch: note.epoch)
         try checkEpoch(of: note)
         try upload(pin, note)
@@ -172,42 +169,5 @@ extension BackupTask {
     private func checkEpoch(of note: BackupNote) throws(StorageError) {
         guard topology.epoch != note.epoch else { return }
         throw refusal("the topology changed during the backup: run it again", .topologyChanged)
-    }
-
-    /// The previous release must be able to restore it.
-    private func makeInEarlierFormat(_ note: BackupNote) throws(StorageError) {
-        guard try folder.chunked.numbers().isEmpty else {
-            throw .refused(reason: "\(folder.title) has backups of a higher feature level")
-        }
-        let (files, floor) = (
-            try BackupFolder.openToAdd(folder.title), services.configuration.current.diskFloorBytes
-        )
-        try files.add(services.database, note: note.json.text) { [self, path = files.path] bytes in
-            do throws(StorageError) {
-                guard (try? FileSystem.freeBytes(at: path)) ?? .max >= floor else {
-                    throw .full(reason: "\(path): free space is below 'disk-floor'")
-                }
-                try noteCopied(bytes, isCopied: true)
-                return true
-            } catch {
-                operation.stop(error.reason)
-                return false
-            }
-        }
-        guard let backup = files.all.last else {
-            throw .corrupt(reason: "\(files.path): the new backup is missing")
-        }
-        do throws(StorageError) {
-            try checkEpoch(of: note)
-            // From here on a shutdown does not wait.
-            report { $0.state = .checking }
-            // Copying notices neither a corrupt block nor a corrupt file of an earlier backup.
-            try files.verify(backup, madeOf: services.database) { () throws(StorageError) in
-                try pause(ns: 0)
-            }
-        } catch {
-            try files.remove(backup)
-            throw error
-        }
     }
 }

@@ -36,7 +36,7 @@ final class BackupTask {
     func run() throws(StorageError) {
         switch order.task {
         case .prepare(let name):
-            try requireLevel(for: "a point-in-time backup")
+
             return try prepare(name)
         case .cut(let members, let region): return try cut(members, in: region)
         case .upload(let name, let cut, let members):
@@ -81,11 +81,6 @@ final class BackupTask {
         let name = try folder.parts().first { $0.number == number }?.note?.name
         report { $0.name = name ?? $0.name }
         try folder.verify(number, noteRead)
-    }
-
-    func requireLevel(for subject: String) throws(StorageError) {
-        guard case let level = topology.featureLevel, level < .consistentBackups else { return }
-        throw .refused(reason: FeatureLevel.consistentBackups.refusal(of: subject, at: level))
     }
 
     /// The number of the newest of that name, or of the newest of all, even if it is damaged.

@@ -41,7 +41,7 @@ final class OnlineRestore {
     private var nowMs: UInt64 { task.services.clusterTimeUs / 1000 }
 
     func run() throws(StorageError) {
-        try task.requireLevel(for: "a restore into a running cluster")
+
         if let doubt = task.services.founding.doubt { throw .refused(reason: doubt) }
         let catalog = try MemberFolder.catalog(in: task.store)
         let choice: BackupChoice

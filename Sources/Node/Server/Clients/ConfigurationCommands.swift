@@ -39,13 +39,6 @@ struct ConfigurationCommands: NodeCommandHandler {
             (name: words[$0], value: words[$0 + 1])
         }
         let events = assignments.first { $0.name.lowercased() == KeyEventSetting.name }
-        if let events, !events.value.isEmpty {
-            do throws(TopologyRefusal) {
-                try desk.host.topology.require(.collections, for: events.name)
-            } catch {
-                return answer(.error("ERR \(error)"))
-            }
-        }
         do throws(ConfigurationError) {
             try node.configuration.set(assignments)
         } catch {
@@ -57,9 +50,6 @@ struct ConfigurationCommands: NodeCommandHandler {
         guard let events else { return answerAfterAllLoops() }
         let number = reserveReply()
         session.holdBack()
-        guard desk.host.topology.featureLevel >= .nodeRequests else {
-            return desk.announcer.announce(answering: number)
-        }
         NodeRequest.keyEvents(events.value).broadcast(from: desk, node) { [desk, node] replies in
             if replies[0].isError { return node.answer(number, replies[0]) }
             desk.announcer.announce(answering: number)

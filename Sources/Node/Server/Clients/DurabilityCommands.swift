@@ -65,11 +65,6 @@ struct DurabilityCommands: NodeCommandHandler {
         guard numbers[1] >= 0 else {
             return answer(.error("ERR value is out of range, must be positive"))
         }
-        do throws(TopologyRefusal) {
-            try desk.host.topology.require(.nodeRequests, for: "WAITAOF")
-        } catch {
-            return answer(.error("ERR \(error)"))
-        }
         let (sequence, memberCount) = (deferReply(), desk.host.topology.members.count)
         NodeRequest.sync.broadcast(from: desk, node) { replies in
             let unsynced = max(0, memberCount - replies.count { $0 == .ok })

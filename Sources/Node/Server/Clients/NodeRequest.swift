@@ -38,7 +38,7 @@ enum NodeRequest: Sendable {
     /// Has this node and then all reachable members carry it out. Its own response comes first.
     func broadcast(from desk: ClientDesk, _ node: NodeServices, done: @escaping ([Reply]) -> Void) {
         serve(on: desk, node) { own in
-            guard desk.host.topology.featureLevel >= .nodeRequests else { return done([own]) }
+
             desk.askMembers(words) { done([own] + $0.replies) }
         }
     }

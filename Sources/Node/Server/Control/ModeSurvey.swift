@@ -30,9 +30,7 @@ final class ModeSurvey {
     func linkOpened(to node: NodeNumber) { pending.insert(node) }
 
     func tick(_ statistics: StatisticsExchange) {
-        guard !isAsking, !pending.isEmpty, host.topology.featureLevel >= .orderedMode else {
-            return
-        }
+        guard !isAsking, !pending.isEmpty else { return }
         let asked = exchange(&pending, with: []).filter(host.isControlReady).sorted()
         isAsking = true
         statistics.request(from: asked, timeoutMs: Self.timeoutMs) { [weak self] responses in

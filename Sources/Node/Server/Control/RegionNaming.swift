@@ -19,7 +19,7 @@ final class RegionNaming {
 
     func tick(_ host: any ControlHost, _ log: Log, propose: Propose) {
         let nowNs = host.loop.now.monotonicNs
-        guard nowNs >= nextTryNs, host.topology.featureLevel >= .regions else { return }
+        guard nowNs >= nextTryNs else { return }
         nextTryNs = .max
         guard let member = host.topology.member(host.number),
             let change = host.configuration.regionNaming(in: host.topology, as: member)

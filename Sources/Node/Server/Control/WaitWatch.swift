@@ -93,8 +93,8 @@ struct WaitWatch {
     }
 
     private mutating func send(_ found: [MoveObstacle], _ host: any ControlHost, _ nowNs: UInt64) {
-        // Release 0.1.0 logs each such message.
-        let hasNewLink = nextSendNs == 0 && host.topology.featureLevel >= .topologySections
+
+        let hasNewLink = nextSendNs == 0
         guard hasNewLink || found != own || !found.isEmpty && nowNs >= nextSendNs else { return }
         (own, nextSendNs) = (found, nowNs + Self.repeatNs)
         let bytes = ControlMessage.obstacles(found).encoded()

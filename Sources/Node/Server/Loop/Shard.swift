@@ -54,7 +54,9 @@ final class Shard {
     private(set) lazy var clients = ClientDesk(
         index: index, loop: loop, node: services, host: self, interpreter: lua,
         settings: configuration.sessionSettings, rules: rules,
-        start: .init(at: services.startedAt, wasUnclean: services.wasUnclean), random: .fromSystem()
+        start: .init(
+            at: services.startedAt, wasUnclean: services.wasUnclean || services.isMigrating),
+        random: .fromSystem()
     )
     let lua = ScriptEngine()
     private(set) lazy var jobs = ShardJobs(self)
@@ -402,6 +404,8 @@ final class Shard {
         case .heldBack(let number): holdBack(number)
         case .waitNotice(let notice): notify(notice)
         case .recoverTransaction(let id): clients.recover(id)
+        case .runForwardedBlock(let words, let database, let origin):
+            clients.runForwardedBlock(words, in: database, for: origin)
         case .sendToShard(let target, let message):
             // Reports are repeated, so a loop that is far behind can do without.
             guard mail.backlog(of: target) < Self.mailboxPeersMax else { return }
@@ -443,7 +447,7 @@ final class Shard {
         case .bulk(let work, _): submit(work)
         case .keyChanged(let change, _): clients.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction, .sendToShard:
+            .heldBack, .waitNotice, .recoverTransaction, .runForwardedBlock, .sendToShard:
             break
         }
     }

@@ -34,7 +34,7 @@ struct Admittance {
     func run(founding rule: Joining.FoundingRule) throws(StartFailure) -> Outcome {
         if configuration.joinsAsNew, description.site == Site() { return try join(founding: rule) }
         guard var topology = try joining(.look).run(founding: rule) else { return .noCluster }
-        try configuration.checkSite(joining: topology)
+
         guard !configuration.joinsAsNew else { return try join(founding: .never) }
         let deadlineNs = SystemClock.monotonicNs() + Self.patienceNs
         var lastReason = ""
@@ -78,7 +78,7 @@ struct Admittance {
         var silent: NodeNumber?
         var answering: [SocketAddress] = []
         // Another member that is being rebuilt may have shared the only copies with the candidate.
-        let isStrict = asked.candidate != nil && topology.featureLevel >= .topologySections
+        let isStrict = asked.candidate != nil
         for witness in asked.witnesses {
             guard let address = SocketAddress(witness.peerAddress),
                 case .told(let told) = try joining(isStrict ? .witness : .look).ask(address),

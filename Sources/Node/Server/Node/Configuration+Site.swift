@@ -5,21 +5,12 @@ internal import MartletSettings
 extension Configuration {
     var site: Site { Site(region: region, isWitness: isWitness) }
 
-    func checkSite(foundingAt level: FeatureLevel) throws(StartFailure) {
+    func checkMayFound() throws(StartFailure) {
         guard !isWitness else {
             throw StartFailure(
                 "a witness stores no data, so it cannot bootstrap a cluster: start the other nodes "
                     + "first, and name one of them with 'join'")
         }
-        guard site != Site(), level < .regions else { return }
-        throw StartFailure(
-            "'region' needs feature level \(FeatureLevel.regions), but 'feature-level' is \(level)")
-    }
-
-    func checkSite(joining topology: Topology) throws(StartFailure) {
-        guard site != Site(), topology.featureLevel < .regions else { return }
-        let setting = isWitness ? "'witness'" : "'region'"
-        throw StartFailure(FeatureLevel.regions.refusal(of: setting, at: topology.featureLevel))
     }
 
     /// The change that gives the cluster's only region this node's name for it, if it has none yet.
@@ -35,12 +26,9 @@ extension Configuration {
     func siteWarnings(_ topology: Topology, as member: Member) -> [String] {
         var warnings: [String] = []
         let remedy = "remove the node, and let it join again with an empty data-dir"
-        if regionNaming(in: topology, as: member) != nil {
-            if topology.featureLevel < .regions {
-                warnings.append(
-                    FeatureLevel.regions.refusal(of: "'region'", at: topology.featureLevel))
-            }
-        } else if region != Region.defaultName, region != member.region {
+        if regionNaming(in: topology, as: member) == nil, region != Region.defaultName,
+            region != member.region
+        {
             warnings.append(
                 "'region' is '\(region)' here, but the cluster has this node in region "
                     + "'\(member.region)', which takes precedence: to rename that region run "

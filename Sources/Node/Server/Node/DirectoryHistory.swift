@@ -38,6 +38,7 @@ struct DirectoryHistory {
         var random = SeededRandom.fromSystem()
         nodeID = try facts.nodeID(using: &random)
         topology = try facts.topology()
+        try facts.raiseDirectory(to: .lowest)
         directoryLevel = try facts.directoryLevel()
         foreignCluster = try facts.foreignCluster()
         var consensus = try facts.consensus()

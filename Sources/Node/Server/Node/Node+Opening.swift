@@ -40,7 +40,14 @@ extension Node {
             }
             ?? configuration.memoryWarning(
                 within: HostFacts.memoryBytes, of: "the machine's memory")
-        for warning in store.warnings + [memory].compactMap(\.self) { log.warn(warning, [:]) }
+        let level = configuration.featureLevel.flatMap {
+            $0 < FeatureLevel.lowest.rawValue
+                ? "'feature-level' \($0) is no longer supported, and means \(FeatureLevel.lowest)"
+                : nil
+        }
+        for warning in store.warnings + [memory, level].compactMap(\.self) {
+            log.warn(warning, [:])
+        }
     }
 
     static func openStorage(
@@ -115,9 +122,7 @@ extension Node {
             switch try admittance.run(founding: rule) {
             case .noCluster: provisionalRole = rule == .ifNoMemberRuns ? .founder : nil
             case .joined(let topology):
-                joined = topology
-                // Members at a lower level may not know the question.
-                if topology.featureLevel >= .topologySections { provisionalRole = .joiner }
+                (joined, provisionalRole) = (topology, .joiner)
             case .recognized(let member, let topology):
                 return (topology, try resume(as: member, topology, &past, facts, log))
             }
@@ -127,7 +132,7 @@ extension Node {
         if let joined {
             (topology, consensus) = (joined, .empty)
         } else {
-            try configuration.checkSite(foundingAt: configuration.foundingLevel)
+            try configuration.checkMayFound()
             try permitFounding(facts)
             topology = try founded(by: description, configuration, facts)
             consensus = RaftStored(
@@ -295,6 +300,6 @@ extension Node {
 
 extension Configuration {
     fileprivate var foundingLevel: FeatureLevel {
-        featureLevel.map { FeatureLevel(rawValue: UInt8($0)) } ?? .highest
+        featureLevel.map { max(FeatureLevel(rawValue: UInt8($0)), .lowest) } ?? .highest
     }
 }

@@ -66,6 +66,7 @@ public final class Node {
         }
         let isFirstStart = !FileSystem.exists(configuration.dataDirectory)
         try Self.refuseRemains(configuration)
+        try Migration.refuseBesideOlderMembers(configuration, sockets)
         storage = try Self.openStorage(configuration, filesMax: descriptors.tableFilesMax, log)
         Self.logStart(configuration, log)
         KnownHosts.keep(in: configuration.dataDirectory, for: .shared, log)

@@ -41,17 +41,12 @@ extension NodeServices: ControlServices {
     }
 
     func moveObstacles(_ topology: Topology, as node: NodeNumber) -> [MoveObstacle] {
-        // Members also use these to refuse changes, but release 0.1.0 logs each such message.
-        guard topology.featureLevel >= .topologySections || topology.movingMembers.contains(node)
-        else { return [] }
         let isReceiving = topology.transfers.contains { $0.newcomer == node && $0.isCopying }
         var causes: [MoveObstacle.Cause] = []
         if storage.spaceState == .exhausted || storage.spaceState == .low {
             causes.append(.diskFloor)
         }
-        if storage.spaceState == .exhausted, topology.featureLevel >= .diskReserve {
-            causes.append(.diskExhausted)
-        }
+        if storage.spaceState == .exhausted { causes.append(.diskExhausted) }
         if isReceiving, reachability.current.clockDefect != nil { causes.append(.clock) }
         if let cause = soleCopies.obstacle { causes.append(cause) }
         if gaps.load(ordering: .relaxed) > 0 { causes.append(.unverified) }

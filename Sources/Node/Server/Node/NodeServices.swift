@@ -73,6 +73,8 @@ final class NodeServices: Sendable {
     let uncleanStarts: UInt64
     /// Whether this start is one of them.
     let wasUnclean: Bool
+    /// Whether the cluster was below the lowest feature level at this start: see `Migration`.
+    let isMigrating: Bool
     let directoryLevelAtStart: FeatureLevel
     /// Ends the process with one line: an operating error that nobody can go on after.
     let fail: @Sendable (String) -> Never
@@ -114,7 +116,7 @@ final class NodeServices: Sendable {
         partitioning = topology.partitioning
         nodeID = past.nodeID
         uncleanStarts = past.uncleanStarts
-        wasUnclean = past.wasUnclean
+        (wasUnclean, isMigrating) = (past.wasUnclean, topology.featureLevel < .lowest)
         // Joining or founding has raised the directory since `past` was read.
         directoryLevelAtStart = max(past.directoryLevel, topology.featureLevel)
         lives = PeerLives(

@@ -16,7 +16,9 @@ final class JoinClient: StreamHandler {
         case join
         /// To be told the topology, and no more.
         case look
-        /// The same, but a member whose data is unverified declines. Needs feature level 2.
+        /// The same, without waiting long for a node that is starting too.
+        case glance
+        /// The same, but a member whose data is unverified declines.
         case witness
         /// To be told, as this member in this run, whether it runs already. The handshake is not
         /// completed, so the other side does not take this run for the member.
@@ -106,7 +108,11 @@ final class JoinClient: StreamHandler {
     private func start(
         _ address: SocketAddress, _ tls: NodeTLS, _ loop: EventLoop, lookupMsMax: UInt64?
     ) {
-        let timeoutMs = if case .probe = wish { Self.probeTimeoutMs } else { Self.timeoutMs }
+        let timeoutMs =
+            switch wish {
+            case .probe, .glance: Self.probeTimeoutMs
+            case .join, .look, .witness: Self.timeoutMs
+            }
         stream = tls.connect(
             loop: loop, to: address, timeoutMs: timeoutMs, lookupMsMax: lookupMsMax, handler: self)
         timer = Timer(loop: loop) { [self] in
@@ -199,6 +205,10 @@ final class JoinClient: StreamHandler {
             guard Cryptography.constantTimeEquals(welcome.code, code(.acceptor)) else {
                 return finish(.refused("its 'cluster-secret' differs from this node's"))
             }
+            // Later releases refuse this node themselves.
+            guard PeerLevels.named(in: welcome.nonce).upperBound > .initial else {
+                return finish(.refused("it runs release 0.1.0"))
+            }
             isProven = true
             reader.sizeMax = Self.topologySizeMax
             stream.write(PeerHandshake.frame(.proof(code(.opener))))
@@ -206,7 +216,7 @@ final class JoinClient: StreamHandler {
             let request: ControlMessage =
                 switch wish {
                 case .join: .joinRequest(proposal, description)
-                case .look, .probe: .fetch
+                case .look, .glance, .probe: .fetch
                 case .witness: .obstacles([])
                 }
             writer.append(.control(request.encoded()))

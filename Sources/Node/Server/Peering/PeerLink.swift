@@ -404,8 +404,8 @@ final class PeerLink: StreamHandler {
                 return stream.closeWhenDrained()
             }
             guard isAdmitted else { return dismiss(stream) }
-            // Earlier releases would log that they cannot decode it.
-            if purpose == .requests, services.shardCount > 1, levels.upperBound >= .collections {
+
+            if purpose == .requests, services.shardCount > 1 {
                 stream.write(ShardNotice(shard: host.index, of: services.shardCount).frame)
             }
             if switchover.isGreeting { return finishSwitch() }

@@ -130,7 +130,7 @@ final class StartingNode: AdminBackend {
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
+        atomicity: Keyspace.AtomicitySetting?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport { throw refusal }
 
     func setBound(_ update: SizeBound.Update, after change: TopologyChange?) throws(AdminError)

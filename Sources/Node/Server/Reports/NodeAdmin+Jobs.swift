@@ -16,11 +16,6 @@ extension NodeAdmin {
         guard case .session(let id, _) = Invocation.interpret(arguments: arguments) else {
             throw .refused("an argument is missing")
         }
-        do throws(TopologyRefusal) {
-            try services.currentState.topology.require(.collections, for: "DKEYS")
-        } catch {
-            throw .refused("\(error)")
-        }
         if let refusal = ClientSession.refusalBySize(of: arguments, id) { return refusal }
         let latch = Latch<Reply>()
         let command = KeysCommand(id: id, arguments: arguments, user: user, database: .zero)

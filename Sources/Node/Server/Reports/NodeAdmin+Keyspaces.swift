@@ -21,7 +21,7 @@ extension NodeAdmin {
         report.regions = topology.regions
         report.modeChange = topology.linearizable.change?.stage
         report.changePolicies = topology.changeStream?.policies ?? []
-        report.featureLevel = topology.featureLevel
+        report.atomicity = topology.atomicity
         return report
     }
 
@@ -44,9 +44,10 @@ extension NodeAdmin {
     func setBound(_ update: SizeBound.Update, after first: TopologyChange?) throws(AdminError)
         -> KeyspaceReport
     {
+        let first = first.map(compatible)
         do throws(TopologyRefusal) {
             var next = topology
-            try next.require(.sizeBounds, for: "'size-max'")
+
             if let first { next = try next.applying(first, clusterIsEmpty: false) }
             if let refusal = next.refusal(ofShape: .setBound(update)) { throw refusal }
         } catch {
@@ -62,11 +63,26 @@ extension NodeAdmin {
 
     func setKeyspace(
         prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas?, mode: Keyspace.Mode?,
-        atomicity: Keyspace.Atomicity?, scope: Keyspace.ScopeSetting?
+        atomicity: Keyspace.AtomicitySetting?, scope: Keyspace.ScopeSetting?
     ) throws(AdminError) -> KeyspaceReport {
-        try change(
-            .setKeyspace(
-                prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope))
+        if prefix.isEmpty, let atomicity, quorums == Quorums(), n == nil, mode == nil, scope == nil
+        {
+            return try change(.setAtomicity(atomicity.atomicity ?? .majority))
+        }
+        return try change(
+            compatible(
+                .setKeyspace(
+                    prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope)))
+    }
+
+    /// At level 5, `atomicity=available` is the default and has no other form.
+    private func compatible(_ change: TopologyChange) -> TopologyChange {
+        guard topology.featureLevel < .sixth,
+            case .setKeyspace(let prefix, let quorums, let n, let mode, .available, let scope) =
+                change
+        else { return change }
+        return .setKeyspace(
+            prefix: prefix, quorums, n: n, mode: mode, atomicity: .default, scope: scope)
     }
 
     func setDatabase(_ database: Database, isLinearizable: Bool) throws(AdminError)

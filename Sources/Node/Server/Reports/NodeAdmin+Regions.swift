@@ -10,11 +10,6 @@ extension NodeAdmin {
     }
 
     func changeRegions(_ change: RegionChange) throws(AdminError) -> TransferReport {
-        do throws(TopologyRefusal) {
-            try services.reachability.current.topology.require(.regions, for: "'region'")
-        } catch {
-            throw .refused(error.description)
-        }
         try checkShape(.region(change))
         try decide(.region(change))
         return try transfers()

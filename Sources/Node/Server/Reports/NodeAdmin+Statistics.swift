@@ -10,7 +10,7 @@ extension NodeAdmin {
 
     func statistics() throws(AdminError) -> StatisticsReport {
         let state = services.currentState
-        let others = state.topology.featureLevel >= .topologySections ? state.reachable : []
+        let others = state.reachable
         let timeoutMs = Self.statisticsTimeoutMs + Self.wanAllowanceMs(state.topology)
         let latch = Latch<StatisticsExchange.Responses>()
         services.mailboxes[0].send(

@@ -67,7 +67,7 @@ final class NodeAdmin: AdminBackend {
             uncleanStarts: Int(clamping: services.uncleanStarts),
             members: members(state, readings), views: views(topology),
             load: LoadReport(readings, services))
-        report.nMax = topology.nMax
+        (report.nMax, report.atomicity) = (topology.nMax, topology.atomicity.rawValue)
         report.bounds = try keyspaces().bounds
         report.indexes = indexes()
         if topology.linearizable.isUsed { report.logs = LogsReport(total.logs) }

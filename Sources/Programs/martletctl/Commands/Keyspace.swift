@@ -28,8 +28,10 @@ extension Subcommand {
             for each node's 'consistency-mode'. Keys enter and leave linearizable mode online, and
             'keyspace list' shows whether that is still in progress.
 
-            atomicity says what a transaction on ordered keys does when it cannot be atomic:
-            available (the default) continues and counts it, and strict refuses it.
+            atomicity says what an ordered key does while no majority of its primaries can be
+            reached. majority refuses transactions and commands that depend on the value. strict
+            also refuses GET and SET, and blocks that are too large to be atomic. available goes on
+            as in available mode. DEFAULT is the cluster's, which the empty prefix '' sets.
 
             scope matters with several regions: local (a command waits only for its own region),
             global (quorums and locks span all regions), or DEFAULT for the cluster's ('martletctl
@@ -81,7 +83,8 @@ private enum KeyspaceText {
         let keyspaces = report["keyspaces"]?.elements ?? []
         let rest =
             text(ofSettings: report["settings"]) + databases(report) + modeChange(report)
-            + defaultScope(report) + bounds(report) + ChangePolicyText.table(report)
+            + defaultAtomicity(report) + defaultScope(report) + bounds(report)
+            + ChangePolicyText.table(report)
         guard !keyspaces.isEmpty else { return "No keyspaces: all keys use " + rest }
         let hasScopes = ([report["default_scope"]] + keyspaces.map { $0["scope"] }).contains {
             $0?.string != nil
@@ -94,6 +97,11 @@ private enum KeyspaceText {
         }
         let doubts = keyspaces.map { doubt(of: $0, "'\($0["prefix"]?.string ?? "")': ") }.joined()
         return table.text + doubts + "All other keys use " + rest
+    }
+
+    private static func defaultAtomicity(_ report: JSON) -> String {
+        guard let atomicity = report["default_atomicity"]?.string else { return "" }
+        return "The default atomicity is \(Table.printable(atomicity)).\n"
     }
 
     private static func defaultScope(_ report: JSON) -> String {
@@ -171,6 +179,7 @@ private enum KeyspaceText {
         let body = try invocation.client.send("PUT", path(prefix), body: values(words))
         return try invocation.show(body) { report in
             guard !prefix.isEmpty else {
+                if words.first?.hasPrefix("atomicity=") == true { return defaultAtomicity(report) }
                 return "All keys: \(ChangePolicyText.value(in: report) ?? "changes = none")\n"
             }
             let keyspace = report["keyspaces"]?.elements.first { $0["prefix"]?.string == prefix }

@@ -28,7 +28,7 @@ private enum StatusText {
         let cluster = status["cluster"] ?? .null
         let members = status["members"]?.elements ?? []
         let summary =
-            clusterLine(cluster) + doubtLines(cluster["doubts"])
+            clusterLine(cluster) + doubtLines(cluster["doubts"]) + atomicityLine(cluster)
             + consensusLine(status["consensus"]) + moveLine(cluster, members)
             + TransferText.describeWaits(status) + fitnessLines(members)
         return summary + nodeLine(node) + logsLine(status["logs"] ?? .null)
@@ -68,6 +68,14 @@ private enum StatusText {
     /// What the settings may not have been meant to say.
     private static func doubtLines(_ doubts: JSON?) -> String {
         (doubts?.elements ?? []).map { "Note: \(Table.printable($0.string ?? "")).\n" }.joined()
+    }
+
+    private static func atomicityLine(_ cluster: JSON) -> String {
+        guard cluster["atomicity"]?.string == "available" else { return "" }
+        let first = cluster["feature_level"]?.integer == 5 ? "finalize the upgrade, and " : ""
+        return
+            "Note: without a majority, transactions and conditional writes go on, and can conflict. To refuse them, "
+            + "\(first)run: martletctl keyspace set '' atomicity=majority\n"
     }
 
     private static func keyspaces(_ count: Int) -> String {

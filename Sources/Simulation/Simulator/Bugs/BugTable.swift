@@ -51,25 +51,25 @@ extension InjectedBug {
         case .answersBeforeQuorum:
             Row("a write succeeds with w - 1 replicas", [.acknowledgements], seeds: 30)
         case .countsFallbacksForPw: Row("a fallback counts for pw", [.acknowledgements], seeds: 100)
-        case .fallbacksReplaceLivePrimaries:
-            Row(
-                "a lagging coordinator counts fallbacks in place of live primaries",
-                [.jobsDeliveredOnce], seeds: 200,
-                needs: [.focus, .sessions, .backlogs, .spareNodes, .arbiters],
-                faults: [.catchingUp, .catchingUp, .nearlyFull])
         case .globalKeysFallBack:
             Row(
                 "a fallback completes the quorum of a global key", [.jobsDeliveredOnce], seeds: 50,
-                needs: [.focus, .sessions, .backlogs, .regions])
+                needs: [.availableAtomicity, .focus, .sessions, .backlogs, .regions])
         case .writesBesideLaggingReplica:
             Row(
                 "a pop is stored although it needs a replica that is still copying",
-                [.jobsDeliveredOnce], seeds: 200, needs: [.focus, .sessions, .backlogs],
+                [.jobsDeliveredOnce], seeds: 1000, needs: [.focus, .sessions, .backlogs],
                 faults: [.catchingUp])
-        case .trustsLaggingArbiter:
+        case .locksAvailableKeysAlone:
             Row(
-                "a locking round relies on the copy of an arbiter that has missed the last write",
-                test: "FitnessTests")
+                "a transaction on available keys locks only its coordinator",
+                test: "WithoutMajorityTests")
+        case .strictReadsFallBack:
+            Row("a fallback node counts for a read of a strict key", test: "WithoutMajorityTests")
+        case .runsWithoutMajority:
+            Row(
+                "a command that depends on the value runs in a minority",
+                test: "WithoutMajorityTests")
         case .acceptsUnseenCopy:
             Row("a replica accepts a proposal that has not seen its copy", test: "ProposalTests")
         case .acceptsBesideLocks:
@@ -240,30 +240,13 @@ extension InjectedBug {
                 needs: [.focus, .spareNodes, .primaryQuorums, .noTrees], faults: [.cut, .split])
         case .sharesExclusiveLocks:
             Row(
-                "an arbiter grants an exclusive lock while another is held",
-                [.strictlySerializable], seeds: 30, needs: [.races, .arbiters],
+                "a replica grants a lock while another is held",
+                [.strictlySerializable], seeds: 30, needs: [.races],
                 features: [.registers])
-        case .locksOneArbiter:
-            Row(
-                "during a move, only the arbiter of one replica set is locked",
-                test: "LockRaceTests")
         case .locksBesideOverwrites:
             Row(
                 "a replica grants a lock while its own SET of the key is in flight",
                 test: "LockRaceTests")
-        case .overwritesLockedKeys:
-            Row(
-                "a SET ignores the locks on its key", [.strictlySerializable], seeds: 100,
-                needs: [.races, .arbiters], features: [.registers])
-        case .unlocksBeforeWriting:
-            Row(
-                "a lock's release overtakes the write that was made under it",
-                [.strictlySerializable], seeds: 100, needs: [.races, .arbiters],
-                features: [.registers])
-        case .releasesWatchedKeys:
-            Row(
-                "a transaction releases a watched key's lock after checking its version",
-                [.strictlySerializable], seeds: 300, needs: [.races], features: [.registers])
         case .wakesNewestWaiter:
             Row(
                 "the newest blocked client is woken first", [.waitersServed], seeds: 100,
@@ -515,7 +498,7 @@ extension InjectedBug {
                 needs: [.races, .spareNodes, .oneReplica], features: [.transfers])
         case .transactionsAlwaysWait:
             Row(
-                "a transaction waits for its keys in any order", .isolation, seeds: 30,
+                "a transaction waits for its keys in any order", .isolation, seeds: 300,
                 needs: [.races], features: [.transfers])
         case .dropsLocksOfLostDrivers:
             Row(
@@ -544,14 +527,6 @@ extension InjectedBug {
             Row(
                 "a transaction of a group uses a key after a later one has", .isolation, seeds: 300,
                 needs: [.races], features: [.transfers])
-        case .ignoresOtherArbiters:
-            Row(
-                "a new arbiter grants a transaction's key again", .isolation, seeds: 300,
-                needs: [.races, .arbiters], features: [.transfers])
-        case .trustsUnreadableArbiter:
-            Row(
-                "a lock's holder misses the last write if the arbiter's copy is unreadable",
-                .isolation, seeds: 300, needs: [.races, .arbiters], features: [.registers, .queues])
         case .keepsNumbersAcrossRegions:
             Row(
                 "numeric quorums of a global key are not raised, so that they need not overlap",

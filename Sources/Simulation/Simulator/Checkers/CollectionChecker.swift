@@ -134,9 +134,9 @@ final class CollectionChecker: Checker {
     }
 
     /// Whether a write, and the TTL that it has set, are older than that time by every node's
-    /// clock and timestamps. Below feature level 5 the result also depends on the order of merges.
+    /// clock and timestamps.
     private func isOver(_ write: History.Operation, before ns: UInt64, _ scene: Scene) -> Bool {
-        guard scene.cluster.options.featureLevel >= .lives, !scene.cluster.ledger.hasFlushes,
+        guard !scene.cluster.ledger.hasFlushes,
             write.isAcknowledged, let endedNs = write.endedNs
         else { return false }
         let ttlMs = write.name == "PEXPIRE" ? UInt64(CommandGenerator.ttlMsMax) : 0

@@ -1,15 +1,15 @@
 /// Every reason for which a checker does not judge a result. See docs/internals/excuses.md.
 enum Excuse: String, CaseIterable {
     case availableMode = "available mode"
-    case orderedUnderFaults = "ordered mode during faults"
-    case majorityGone = "majority of the primaries gone"
+
+    case sloppyQuorum = "sloppy quorum"
     case flushed = "concurrent flush"
     case repeatedAfterFlush = "write repeated after a flush"
     case copiesLost = "acknowledged copies lost"
     case logMajorityLost = "majority of a log lost"
     case nearDeadline = "close to the deadline"
     case tornByFaults = "transaction interrupted by several faults"
-    case tornBeforeIntents = "transaction torn below feature level 4"
+
     case bulk = "bulk command above the key limit"
     case searchTooLong = "too many orders to search"
     case contextPruned = "causal context pruned"

@@ -74,11 +74,12 @@ final class LevelChecker: Checker {
         }
     }
 
-    /// Judges by the version bytes that release 0.1.0 accepts, not by the engine's own decoding.
     private static func level(of contents: [[UInt8]]) -> FeatureLevel {
-        let isOld = contents.compactMap(\.first).allSatisfy { version in
-            (1...9).contains(version) || (0x81...0x84).contains(version & ~0x10)
-        }
-        return isOld ? .initial : .topologySections
+        contents.compactMap { bytes in
+            var reader = ByteReader(bytes)
+            return TopologyStep.isStep(bytes)
+                ? try? TopologyStep(from: &reader).requiredLevel
+                : try? Topology(from: &reader).featureLevel
+        }.max() ?? .initial
     }
 }

@@ -35,7 +35,9 @@ final class LivenessChecker: Checker {
             let sinceNs = max(request.atNs, scene.lastResumeNs)
             let timeoutNs = UInt64(request.consistency.waitMs) * 1_000_000
             guard cluster.timeNs > sinceNs + timeoutNs + Self.graceNs else { continue }
-            if cluster.timeNs <= sinceNs + Self.globalWaitNs, isInGlobalLine(number, scene) {
+            if cluster.timeNs <= sinceNs + timeoutNs + Self.globalWaitNs,
+                isInGlobalLine(number, scene)
+            {
                 continue
             }
             let text = scene.history.operation(number)?.text ?? "request \(number)"
@@ -47,7 +49,7 @@ final class LivenessChecker: Checker {
         guard scene.cluster.options.regions != nil, let operation = scene.history.operation(number)
         else { return false }
         return scene.cluster.epochs.topologies(since: operation).contains {
-            $0.featureLevel >= .proposals && !$0.isLocal(operation.key)
+            !$0.isLocal(operation.key)
         }
     }
 }

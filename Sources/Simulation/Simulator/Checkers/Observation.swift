@@ -63,6 +63,10 @@ indirect enum Observation {
     case trapped(node: Int, Machine.Trap, target: Int?)
     /// A node that is no primary of the key takes part in what happens to it; nil for some key.
     case usedFallback(ObjectKey?, hasCoordinated: Bool)
+    /// A frame is about to leave. Only observed in runs with `RoundFaults`.
+    case sending(Network.Envelope)
+    /// A replica is asked to store an intent.
+    case prepared(ObjectKey, driver: Int)
     /// A node that serves by this topology asks for a lock. Only observed in runs with regions.
     case lockedSystemKey(node: Int, ObjectKey, Topology)
     /// A process that stood still goes on.

@@ -47,11 +47,10 @@ final class RefusalChecker: Checker {
         let asked = operation.consistency
         let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: operation)
         let isRead = operation.name == "GET" || operation.name == "DGET"
-        // From level 5 on, a write of an `ordered` key can need a majority whatever it asks for.
+        // A write of an `ordered` key can need a majority whatever it asks for.
         let isOrdered = scene.cluster.epochs.topologies(since: operation).contains {
-            $0.featureLevel >= .proposals
-                && $0.mode(of: operation.key.bytes, otherwise: scene.cluster.options.mode)
-                    == .ordered
+            $0.mode(of: operation.key.bytes, otherwise: scene.cluster.options.mode)
+                == .ordered
         }
         let majorities = isOrdered && !isRead && !ofPrimaries ? counts.map { $0 / 2 + 1 } : []
         return majorities

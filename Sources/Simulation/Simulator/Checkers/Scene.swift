@@ -13,6 +13,8 @@ final class Scene {
     /// When fallback nodes have taken part in a request, and when they have coordinated one.
     var fallbacks = KeyTimes()
     var standIns = KeyTimes()
+    /// When intents were sent, by their driver. Looked up and never iterated.
+    var intents: [Int: KeyTimes] = [:]
     var forks = Forks()
     var flushes = Flushes()
     var health = Health()
@@ -46,6 +48,8 @@ final class Scene {
             forks.noteStored(object.context, of: key, atNs: cluster.timeNs)
         case .damaged(let node, let key, let cause):
             noteDamage(of: key, on: node, cause)
+        case .prepared(let key, let driver):
+            intents[driver, default: KeyTimes()].note(key, atNs: cluster.timeNs)
         case .usedFallback(let key, let hasCoordinated):
             fallbacks.note(key, atNs: cluster.timeNs)
             if hasCoordinated { standIns.note(key, atNs: cluster.timeNs) }

@@ -1,4 +1,5 @@
 internal import MartletEngine
+internal import MartletEssentials
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
@@ -15,6 +16,17 @@ extension Cluster {
         }
         guard !replicas(of: key).contains(target) else { return }
         observer?(.usedFallback(key, hasCoordinated: false))
+    }
+
+    /// A transaction that sends intents has locked a majority, and so is not sloppy.
+    func noteIntents(in message: PeerMessage) {
+        if case .intent(_, let key, let id, let record, _) = message, !record.isEmpty {
+            observer?(.prepared(ObjectKey(key), driver: Int(id.driver.rawValue)))
+        } else if case .batch(_, let batch) = message, case .prepare(let id, _) = batch.action {
+            for item in batch.items where !item.record.isEmpty {
+                observer?(.prepared(ObjectKey(item.key), driver: Int(id.driver.rawValue)))
+            }
+        }
     }
 
     /// A node stands in for the primaries of a key.

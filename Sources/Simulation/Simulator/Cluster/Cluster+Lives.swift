@@ -39,7 +39,7 @@ extension Cluster {
             epochsUsedMs: facts.epochCeilingMs)
         settings.stampsUsedMs = self[index].disk.stampsUsedMs
         (settings.mode, settings.reportsProposals) = (options.mode, true)
-        settings.pageStorage = self[index].pages
+        settings.pageStorage = options.usesPages ? self[index].pages : nil
         settings.requestTimeoutMs = options.consistency.timeoutMs
         settings.stallMs = options.consistency.stallMs
         settings.hintBytesMax = options.hintBytesMax

@@ -67,7 +67,7 @@ final class Cluster {
     /// Wall clocks begin here, so that actor epochs are short to read.
     static let wallStartMs: UInt64 = 1_000_000
 
-    let options: Options
+    var options: Options
     /// Who should hold what.
     var placement: PlacementTable
     private(set) var counts = ReplicaCounts.uniform
@@ -108,6 +108,8 @@ final class Cluster {
     var hasDroppedPurges = false
     /// Told of everything, as it happens.
     var observer: ((Observation) -> Void)?
+    /// Whether the observer gets `Observation.sending`.
+    var showsFrames = false
     /// Called after each tick of the nodes, also while a caller waits.
     var onTick: (() -> Void)?
     /// A hash of everything that has happened, and when.

@@ -16,7 +16,8 @@ struct ClusterOptions {
     var partitions = 64
     /// What the nodes' settings say.
     var consistency = Consistency(r: 2, w: 2, timeoutMs: 1000)
-    var mode = ConsistencyMode.ordered
+    /// Most scenarios are about replication, which locks would hide.
+    var mode = ConsistencyMode.available
     /// Failure domains, dealt out in turn; 0 for none.
     var zones = 0
     /// `wal-sync always`; else synced every second, and when somebody asks.
@@ -63,8 +64,12 @@ struct ClusterOptions {
     /// The highest feature level of each node's first build; nil for a run without upgrades.
     var builds: [FeatureLevel]?
     /// The level at which the cluster is founded.
-    var featureLevel = FeatureLevel.initial
+    var featureLevel = FeatureLevel.highest
+    /// The cluster's default, from feature level 6 on.
+    var atomicity = Keyspace.Atomicity.majority
 
+    /// Otherwise nodes store a record per cell, as release 0.2.0 did. Read at each start.
+    var usesPages = true
     /// Whether nodes learn at once that a peer is full, or only by its refusals.
     var announcesSpace = false
     /// Whether a node looks for its unfinished transactions after a crash.

@@ -12,11 +12,15 @@ final class TopologyStore: Sendable {
         let level = Int(options.featureLevel.rawValue)
         let shape =
             [options.nodes, options.n, options.partitions, options.zones, level]
+            + [options.atomicity == .available ? 1 : 0]
             + (options.regions?.shape ?? [])
         if let known = made.withLock({ $0[shape] }) { return known }
         var topology = Topology.founded(
             by: Cluster.description(1, options), clusterID: Cluster.clusterID,
             n: options.n, partitions: options.partitions, featureLevel: options.featureLevel)
+        if options.featureLevel >= .sixth {
+            topology = try topology.applying(.setAtomicity(options.atomicity), clusterIsEmpty: true)
+        }
         for index in 2..<max(2, options.nodes + 1) {
             let change = TopologyChange.join(Cluster.description(index, options))
             topology = try topology.applying(change, clusterIsEmpty: true)

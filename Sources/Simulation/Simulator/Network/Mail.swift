@@ -49,6 +49,7 @@ struct Mail {
         }
         cluster.trace.note(message, from: index, to: target)
         cluster.noteFallback(message, to: target)
+        cluster.noteIntents(in: message)
         if cluster.options.regions != nil { cluster.noteLock(message, by: index, shard: shard) }
         // What has to leave in another frame leaves later.
         let state = process.shards[shard]
@@ -91,6 +92,7 @@ struct Mail {
                 from: index, to: outgoing.target, connection: outgoing.connection,
                 isAnswer: outgoing.isAnswer, messages: outgoing.messages, frame: frame)
             cluster.mix(envelope.frame)
+            if cluster.showsFrames { cluster.observer?(.sending(envelope)) }
             let way = outbox.firstIndex {
                 $0.target == outgoing.target && $0.connection == outgoing.connection
                     && $0.isAnswer == outgoing.isAnswer
@@ -113,9 +115,10 @@ struct Mail {
         let rule =
             isLostOnWAN
             ? .lose : cluster.network.rules[Network.Way(from: envelope.from, to: envelope.to)]
-        if rule == .hold { cluster.network.hold(envelope) }
+        let isHeld = rule?.holds(envelope) == true
+        if isHeld { cluster.network.hold(envelope) }
         if rule == .double { planArrival(envelope, notBeforeNs: leastNs) }
-        guard rule != .lose, rule != .hold,
+        guard rule != .lose, !isHeld,
             !cluster.random.happens(oneIn: cluster.profile.lossOneIn)
         else {
             noteOutage(envelope)

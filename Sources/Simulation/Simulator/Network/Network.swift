@@ -30,7 +30,20 @@ struct Network {
     }
 
     /// What becomes of what is sent a way.
-    enum Rule { case lose, hold, double }
+    enum Rule {
+        case lose, hold, double
+        /// Holds one direction of the connections for requests. Heartbeats pass.
+        case holdRequests, holdAnswers
+
+        func holds(_ envelope: Envelope) -> Bool {
+            switch self {
+            case .hold: true
+            case .holdRequests: !envelope.isAnswer && !envelope.isControl
+            case .holdAnswers: envelope.isAnswer && !envelope.isControl
+            case .lose, .double: false
+            }
+        }
+    }
 
     private var cuts = WayTable(initial: false)
     /// Who has found whom, and is connected to it.

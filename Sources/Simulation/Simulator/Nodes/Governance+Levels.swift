@@ -42,13 +42,4 @@ extension Governance {
             .connected(to: cluster[other].number, levels: .initial...cluster[other].highestLevel),
             at: index)
     }
-
-    /// Release 0.1.0 only logs a control message that it does not know.
-    func understands(_ message: ControlMessage, at index: Int) -> Bool {
-        switch message {
-        case .levelRequest, .announcement, .propose(_, .finalize):
-            cluster[index].highestLevel > .initial
-        default: true
-        }
-    }
 }

@@ -234,7 +234,7 @@ struct Governance {
             let message = try ControlMessage(decoding: bytes)
             if cluster.options.builds != nil {
                 cluster.observer?(.controlArrived(node: index, message))
-                guard understands(message, at: index) else { return }
+
             }
             if case .clock(let message) = message {
                 return clock(

@@ -39,6 +39,8 @@ extension NodeLoop {
         case .waitNotice(let notice):
             sessions.withHost(of: notice.waiter) { $0.desk.notify(notice) }
         case .recoverTransaction(let id): sessions.desk.recover(id)
+        case .runForwardedBlock(let words, let database, let origin):
+            sessions.desk.runForwardedBlock(words, in: database, for: origin)
         case .sendToShard(let target, let message):
             cluster.post(.shardReported(message), to: index, shard: target)
         case .requestSync: state.wantsSync = true
@@ -120,7 +122,7 @@ extension NodeLoop {
             cluster.changes.append(change)
             sessions.desk.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction, .sendToShard:
+            .heldBack, .waitNotice, .recoverTransaction, .runForwardedBlock, .sendToShard:
             break
         }
     }

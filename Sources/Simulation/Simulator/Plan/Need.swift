@@ -29,10 +29,10 @@ enum Need: Sendable {
     case tiers, tightQuorums
     /// A cache so small that most commands read the disk.
     case smallCache
+    /// Commands that depend on the value go on without a majority.
+    case availableAtomicity
     /// Several regions with changing scopes; the removal of one.
     case regions, regionRemoval
-    /// Feature level 4, at which locks alone order the writes of a key.
-    case arbiters
 
     // MARK: Schedule
 
@@ -59,6 +59,8 @@ enum Need: Sendable {
     case races
     /// Only sessions that contend for one ordered key, while nodes stall past the wait for a lock.
     case stalls
+    /// Only sessions on ordered keys, under `RoundFaults`.
+    case rounds
     /// Only sessions on linearizable keys.
     case logs
     /// Only transactions on strict keys.

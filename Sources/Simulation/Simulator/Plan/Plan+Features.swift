@@ -9,31 +9,27 @@ internal import MartletSearch
 
 /// The feature level, the modes and the workloads of a run.
 extension Plan {
-    /// One run in eleven upgrades from an earlier level, and one in twelve has `available` as its
-    /// default mode. The others run what a new cluster does.
+    /// One run in eleven upgrades from the previous release, and one in twelve has `available` as
+    /// its default mode. The others run what a new cluster does.
     mutating func drawFeatures(_ random: inout SeededRandom) {
-        let old: FeatureLevel =
-            random.oneIn(3) ? .initial : options.seed.isMultiple(of: 2) ? .collections : .fourth
-        options.builds = Upgrades.firstBuilds(of: options.seed, nodes: options.nodes, old: old)
-        options.featureLevel = options.builds == nil ? .highest : old
+        options.mode = .ordered
+        options.builds = Upgrades.firstBuilds(of: options.seed, nodes: options.nodes)
+        options.featureLevel = options.builds == nil ? .highest : .lowest
         guard !isRaftOnly else { return }
         if random.oneIn(12) { options.mode = .available }
+        if random.oneIn(3) { options.atomicity = .available }
         options.announcesSpace = !random.oneIn(3)
-        hasCollections = options.builds == nil && random.oneIn(3)
-        guard options.featureLevel >= .collections, !random.oneIn(4) else { return }
+        hasCollections = random.oneIn(3)
+        guard !random.oneIn(4) else { return }
         addWorkloads(&random)
         workloads?.features += Feature.extras.filter { _ in random.oneIn(3) }
         drains = !random.oneIn(4)
-        // Few of these runs finalize early enough to create a cache.
-        if options.builds != nil, workloads?.features.contains(.caches) == false {
-            workloads?.features.append(.caches)
-        }
     }
 
     /// From a generator of its own. Runs with other injected bugs keep their recorded seeds.
     mutating func drawConsumer() {
         var apart = SeededRandom(seed: options.seed ^ 0x6368_616E_6765_73)
-        if spec.isFullMix, options.featureLevel >= .changeStream {
+        if spec.isFullMix {
             workloads?.followsChanges = apart.oneIn(spec.isLong ? 2 : 4)
             workloads?.mayTrimChanges = true
         }
@@ -52,7 +48,7 @@ extension Plan {
 
     private mutating func addWorkloads(_ random: inout SeededRandom) {
         workloads = SessionPlan(&random)
-        workloads?.isStrict = options.featureLevel >= .intents && random.oneIn(2)
+        workloads?.isStrict = random.oneIn(2)
         options.keyEventClasses = [.keyeventChannel, .expired, .evicted]
         // A transaction takes several round trips, and waits for others.
         options.consistency.timeoutMs = 1000
@@ -66,7 +62,7 @@ extension Plan {
 
     /// The same workloads in a small cluster without other clients, to find an injected bug sooner.
     mutating func keepToSessions(_ random: inout SeededRandom) {
-        (options.featureLevel, options.announcesSpace) = (.highest, true)
+        (options.mode, options.announcesSpace) = (.ordered, true)
         addWorkloads(&random)
         (stringClients, pipelines, hasScans) = (0, nil, false)
         hasOnlySessions = true
@@ -107,6 +103,8 @@ extension Plan {
             drawRaces(mayCrash: !needs.contains(.oneReplica), &random)
         } else if needs.contains(.stalls) {
             drawStalls(&random)
+        } else if needs.contains(.rounds) {
+            drawRounds(&random)
         } else {
             drawFailures(&random)
         }
@@ -137,6 +135,21 @@ extension Plan {
         workloads?.modes = [.ordered]
         (faults, faultOneIn, movesPartitions) = ([.processStall], 10, false)
         (healthySteps, steps, stepMsMax) = (0, 600, 60)
+    }
+
+    private mutating func drawRounds(_ random: inout SeededRandom) {
+        (options.nodes, options.n, options.shards) = (random.pick([3, 3, 3, 3, 5]), 3, 1)
+        (options.consistency.timeoutMs, options.bounds.bulkKeys) = (
+            1000, nil
+        )
+        if random.oneIn(2) { options.atomicity = .available }
+        workloads?.features =
+            spec.features ?? [random.pick([.transfers, .transfers, .claims, .queues])]
+        workloads?.modes = [.ordered]
+        workloads?.hasPipelines = false
+        workloads?.hasBlocks = options.atomicity != .available
+        (faults, movesPartitions, aimsAtRounds) = ([], false, true)
+        (healthySteps, steps, stepMsMax) = (0, 3600, 60)
     }
 
     private mutating func drawFailures(_ random: inout SeededRandom) {
@@ -184,7 +197,7 @@ extension ClusterOptions {
         func draw<Value>(_ values: Value...) -> Value {
             random.pick(values)
         }
-        (featureLevel, confirmsEpoch, control.settleNs) = (.highest, true, 0)
+        (mode, confirmsEpoch, control.settleNs) = (.ordered, true, 0)
         (nodes, n, shards) = (draw(2, 3, 3, 3, 4, 5, 6), draw(1, 2, 3, 3, 3, 3, 5), draw(1, 1, 2))
         acknowledgesDurable = draw(true, true, false)
         (cacheBytesMax, purgeRestMs) = (draw(800, 1 << 20), draw(300, 60_000))

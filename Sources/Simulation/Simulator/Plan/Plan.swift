@@ -52,7 +52,7 @@ struct Plan {
     var healthySteps = 0
     /// The steps after those, in which one node at a time crashes.
     var crashSteps = 0
-    /// Whether the first node, the arbiter of its keys, is unverified when the clients begin.
+    /// Whether the first node is unverified when the clients begin.
     var startsUnverified = false
     /// Whether a clock's error also escapes the cluster clock.
     var hidesSkew = false
@@ -64,6 +64,8 @@ struct Plan {
     var isRaftOnly = false
     /// Faults that are aimed at leaders and voters; nil for none.
     var raftFaults: RaftFaultPlan?
+    /// Whether it has `RoundFaults`.
+    var aimsAtRounds = false
     /// Nil for a run in one region.
     var regions: RegionPlan?
 
@@ -97,8 +99,7 @@ struct Plan {
         drawRegions()
         drawConsumer()
         drawSearches()
-        if hasCollections { options.featureLevel = .highest }
-        if spec.needs.contains(.arbiters) { options.featureLevel = .fourth }
+        if spec.needs.contains(.availableAtomicity) { options.atomicity = .available }
         if spec.needs.contains(.emptyCluster) { reshapesWhenEmpty = true }
         if reshapesWhenEmpty {
             if !movesPartitions { (movesPartitions, wishes) = (true, []) }
@@ -115,7 +116,10 @@ struct Plan {
             if apart.oneIn(5) { faults.append(.burstAfterCut) }
             options.consistency.stallMs = apart.pick([0, 0, 1000, 15_000])
         }
-        guard faults.contains(.burstAfterCut) else { return }
+        if spec.isFullMix, spec.isOrderStrict, workloads != nil, apart.oneIn(3) {
+            aimsAtRounds = true
+        }
+        guard faults.contains(.burstAfterCut) || aimsAtRounds else { return }
         // Otherwise every link counts as faulty all the time.
         options.profile.keepsOrder = true
         options.purgeRestMs = max(options.purgeRestMs, Self.holdMsMax + 1000)
@@ -309,7 +313,13 @@ struct Plan {
     /// Whether there are transactions with intents, which a power loss must not tear.
     var hasDurableIntents: Bool {
         workloads?.modes.contains(.ordered) == true && options.acknowledgesDurable
-            && options.featureLevel >= .intents
+
+    }
+
+    /// Of the ordered keys of its sessions.
+    var atomicity: Keyspace.Atomicity {
+        if workloads?.isStrict == true { return .strict }
+        return options.featureLevel < .sixth ? .available : options.atomicity
     }
 
     /// For people, in the order in which it matters.
@@ -322,7 +332,7 @@ struct Plan {
                 + "voters \(options.voters)\(options.startsFormed ? " and more" : ""); "
                 + "faults: \(names)"
         }
-        let mode = options.featureLevel >= .orderedMode ? ", " + options.mode.rawValue : ""
+        let mode = ", \(options.mode.rawValue), atomicity \(atomicity)"
         return "nodes \(options.nodes), n \(options.n), zones \(options.zones), "
             + "Q \(options.partitions), shards \(options.shards), wal-sync \(wal), "
             + "r \(options.consistency.r), w \(options.consistency.w), "

@@ -4,13 +4,14 @@ internal import MartletInjection
 public struct RunSpec: Sendable {
     /// Limits runs to one area. The raw value is the flag of `martlet-sim`.
     public enum Emphasis: String, CaseIterable, Sendable {
-        case races, stalls, linearizable, atomicity, queries, indexes, regions
+        case races, stalls, rounds, linearizable, atomicity, queries, indexes, regions
     }
 
     /// Whether every run is a long one. Otherwise the seed decides.
     public var isLong = false
-    /// Whether `ordered` commands that race during an outage are excused from the check of order.
-    public var excusesRaces = true
+    /// Whether `ordered` keys are checked like linearizable ones, pipelines for their order, and
+    /// jobs for their delivery. The protocol does not pass this yet.
+    public var isOrderStrict = false
     var needs: [Need] = []
     /// These happen more often than others.
     var faults: [Fault] = []
@@ -26,6 +27,7 @@ public struct RunSpec: Sendable {
         switch emphasis {
         case .races: needs = [.races]
         case .stalls: needs = [.stalls]
+        case .rounds: needs = [.rounds]
         case .linearizable: needs = [.logs]
         case .atomicity: needs = [.atomicity]
         case .queries: needs = [.jobs]
@@ -39,7 +41,8 @@ public struct RunSpec: Sendable {
     var isFullMix: Bool { !isBugSearch && needs.isEmpty }
 
     var hasEmphasis: Bool {
-        [.races, .stalls, .logs, .jobs, .searches, .atomicity].contains(where: needs.contains)
+        [.races, .stalls, .rounds, .logs, .jobs, .searches, .atomicity].contains(
+            where: needs.contains)
     }
 
     /// One seed in so many gives a long run.

@@ -39,7 +39,7 @@ extension Plan {
         var random = SeededRandom(seed: options.seed ^ 0x7265_6769_6F6E_7321)
         let isDrawn =
             random.oneIn(spec.isLong ? 4 : 16) && options.seed >= Self.firstSeedWithRegions
-            && !isRaftOnly && options.builds == nil && !spec.isBugSearch
+            && !isRaftOnly && options.builds == nil && !spec.isBugSearch && !aimsAtRounds
         let needs = spec.needs
         guard isDrawn || spec.forcesRegions || needs.contains(.regions) else { return }
         var plan = drawChanges(&random)

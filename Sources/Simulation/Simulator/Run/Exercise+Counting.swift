@@ -73,7 +73,7 @@ extension Exercise {
         let (options, n) = (scene.cluster.options, scene.quorumSize(of: operation.key))
         let quorums = operation.consistency.bounded(by: n)
         let promisesOrder =
-            options.mode == .ordered && options.featureLevel >= .orderedMode
+            options.mode == .ordered
             && 2 * min(quorums.r, quorums.w) > n
             && !["DGET", "DPUT", "DDEL", "DEXPORT"].contains(operation.name)
             && !scene.hasSeparateQuorums(operation.key)

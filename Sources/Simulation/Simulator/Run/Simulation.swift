@@ -21,6 +21,7 @@ final class Simulation {
     private let workloads: [any Workload]
     private let faults: FaultMaker
     private let raftFaults: RaftFaults?
+    private let roundFaults: RoundFaults?
     private let clients: KeyClients
     private let keyspaces: KeyspaceAdmins
     private let reshaping: Reshaping?
@@ -47,9 +48,13 @@ final class Simulation {
         reshaping = plan.movesPartitions ? Reshaping(scene, wishes: plan.wishes, &random) : nil
         regions = RegionRun(scene, plan.regions)
         raftFaults = plan.raftFaults.map { RaftFaults(scene, $0, &random) }
+        let hasDecisions = plan.workloads?.features.contains(.transfers) == true
+        roundFaults =
+            plan.aimsAtRounds
+            ? RoundFaults(scene, hasDecisions: hasDecisions, seed: random.next()) : nil
         scene.random = random
         let all: [(any Workload)?] = [
-            faults, raftFaults, hasKeys ? keyspaces : nil, clients,
+            faults, raftFaults, roundFaults, hasKeys ? keyspaces : nil, clients,
             hasKeys ? Renewals(scene.cluster, plan.spec) : nil,
             sessions,
             plan.hasScans ? scanner : nil, reshaping, Upgrades(scene), regions,
@@ -209,6 +214,7 @@ final class Simulation {
     private func reshapeWhenEmpty() {
         faults.endAll()
         raftFaults?.endFaults()
+        roundFaults?.endFaults()
         clients.endFaults()
         scene.flushWithoutOneMember()
         guard scene.emptyCluster() else { return }
@@ -241,6 +247,7 @@ final class Simulation {
             where positions.contains(key.position) {
                 observe(.damaged(node: node, key, .eviction))
             }
+        case .sending(let envelope): roundFaults?.noteSending(envelope)
         case .trapped(let node, let trap, let target):
             raftFaults?.spring(trap, at: node, target)
         default: break

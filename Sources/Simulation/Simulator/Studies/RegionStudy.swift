@@ -44,8 +44,8 @@ public struct RegionStudy {
         (options.regions, options.nodes, options.partitions) = (
             layout, layout.nodeCount, partitions
         )
-        (options.featureLevel, options.profile) = (
-            .highest, FaultProfile(messageMs: 1, keepsOrder: true)
+        (options.mode, options.profile) = (
+            .ordered, FaultProfile(messageMs: 1, keepsOrder: true)
         )
         cluster = try Cluster(options)
         figures = Figures(regions: regions, nodes: layout.nodeCount, partitions: partitions)

@@ -100,7 +100,7 @@ struct Trace {
         case .lock(let id, let key, let mode, _, _):
             keys[id] = key.bytes
             return "lock \(Text.show(key.bytes))"
-                + (mode.isExclusive && mode.majoritySinceNs == nil ? ", exclusively" : "")
+
                 + (mode.claim.map { ", for transaction \($0.id.serial)" } ?? "")
         case .propose(let id, let key, let write):
             keys[id] = key.bytes

@@ -20,7 +20,7 @@ struct OneKeyCluster {
 
     init(isLinearizable: Bool = false, purgeRestMs: Int = 60_000) throws {
         var options = ClusterOptions(seed: 1, hasDetectors: true, comparesTrees: true)
-        (options.featureLevel, options.purgeRestMs) = (.highest, purgeRestMs)
+        (options.mode, options.purgeRestMs) = (.ordered, purgeRestMs)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
         if isLinearizable {

@@ -11,7 +11,7 @@ import Testing
 /// A simulated cluster with the queue `q`, which a replica that falls behind has to copy in steps.
 struct QueueCluster {
     let test: SessionCluster
-    /// Ascending, so the first is the arbiter of the queue's lock.
+    /// Ascending, so the first is locked first.
     let primaries: [Int]
     var cluster: Cluster { test.cluster }
     var nodes: [Int] { cluster.nodes.map(\.index) }

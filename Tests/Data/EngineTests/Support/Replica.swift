@@ -3,6 +3,7 @@ import MartletCommands
 import MartletEssentials
 import MartletMembership
 import MartletPeerProtocol
+import MartletPlacement
 import MartletRESP
 import MartletRecords
 
@@ -52,7 +53,7 @@ struct Replica {
         var settings = ShardSettings(
             node: NodeNumber(rawValue: 1), acknowledgesDurable: false, cacheBytesMax: 1 << 20,
             contextActorsMax: contextActorsMax, hintBytesMax: hintBytesMax)
-        settings.confirmsEpoch = confirmsEpoch
+        (settings.confirmsEpoch, settings.mode) = (confirmsEpoch, .available)
         settings.inFlightMax = inFlightMax
         settings.heavyWork = heavyWork
         plane = DataPlane(settings: settings, topology: topology)

@@ -58,7 +58,7 @@ struct ScenarioPlayer {
 
     /// Scenarios have no transactions, and the search for them would fill the traces of restarts.
     private static var defaults: ClusterOptions {
-        ClusterOptions(featureLevel: .highest, recoversTransactions: false)
+        ClusterOptions(mode: .ordered, recoversTransactions: false)
     }
 
     private(set) var cluster: Cluster
@@ -120,7 +120,11 @@ struct ScenarioPlayer {
             case "actors": options.contextActorsMax = try number(parts, 1)
             case "hint-bytes": options.hintBytesMax = try number(parts, 1)
             case "hint-age": options.hintAgeMsMax = UInt64(try number(parts, 1))
-            case "level": options.featureLevel = FeatureLevel(rawValue: UInt8(try number(parts, 1)))
+            case "atomicity":
+                guard let atomicity = Keyspace.Atomicity(rawValue: parts[1]) else {
+                    throw misuse([word])
+                }
+                options.atomicity = atomicity
             case "mode":
                 guard let mode = ConsistencyMode(rawValue: parts[1]) else { throw misuse([word]) }
                 options.mode = mode

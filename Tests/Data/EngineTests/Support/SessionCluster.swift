@@ -15,7 +15,7 @@ struct SessionCluster {
     let cluster: Cluster
 
     init(nodes: Int = 3, _ change: (inout ClusterOptions) -> Void = { _ in }) throws {
-        var options = ClusterOptions(nodes: nodes, hasDetectors: true, featureLevel: .highest)
+        var options = ClusterOptions(nodes: nodes, mode: .ordered, hasDetectors: true)
         options.profile = FaultProfile(
             messageMs: 2, passMs: 1, loadMs: 0, syncMs: 1, keepsOrder: true)
         options.consistency.timeoutMs = 1000
@@ -60,7 +60,8 @@ struct SessionCluster {
     }
 
     func setKeyspace(
-        _ prefix: String, mode: ConsistencyMode = .ordered, _ atomicity: Keyspace.Atomicity? = nil
+        _ prefix: String, mode: ConsistencyMode = .ordered,
+        _ atomicity: Keyspace.AtomicitySetting? = nil
     ) {
         cluster.governance.propose(
             .setKeyspace(

@@ -66,7 +66,7 @@ extension Coordination {
             return .done
         }
         if !isCleared, let line = barrier(before: command.request, &context) {
-            if rejectIfSlotIsBusy(command.request, at: line, &context) { return .done }
+
             guard line == .heldWrites, context.now.monotonicNs >= Self.holdLimitNs(of: command)
             else { return .wait(line) }
             // A read gets what this node knows, unless it insists on the current primaries.
@@ -82,17 +82,12 @@ extension Coordination {
         return .done
     }
 
-    /// What keeps a command from being cleared now. A transaction's parts have passed the gate and
-    /// own their slot.
+    /// What keeps a command from being cleared now.
     @inline(__always)
     mutating func barrier(before request: Request, _ context: inout ShardContext) -> Line? {
-        let isPart = if case .transaction = request.origin { true } else { false }
-        if !isPart, !gate.isOpen(&context) {
+        if !gate.isOpen(&context) {
             gate.askIfNeeded(&context)
             return .epochGate
-        }
-        if !isPart, !replies.transactions.isEmpty, waitsForSlotTransaction(request) {
-            return .transaction(slot: request.key.position.slot)
         }
         // Other nodes may be writing under the new placement already, so reads wait too.
         guard areWritesHeld else { return nil }
@@ -103,7 +98,7 @@ extension Coordination {
 
     /// When a held command stops waiting, so that reads can still succeed.
     private static func holdLimitNs(of command: PendingCommand) -> UInt64 {
-        if case .transaction = command.request.origin { return 0 }
+
         let waitMs = min(command.request.consistency.timeoutMs / 2, heldMsMax)
         return command.arrivedNs + UInt64(waitMs) * 1_000_000
     }
@@ -139,7 +134,7 @@ extension Coordination {
             let head = queues.head(of: lane)
             queues.setTimer(of: head, atNs: Self.holdLimitNs(of: queues[head].command))
         case .log: setTimerToOutwait(queues.head(of: lane), context)
-        case .epochGate, .transaction, .ownWrite, .restart, .retry, .quorum: break
+        case .epochGate, .ownWrite, .restart, .retry, .quorum: break
         }
     }
 
@@ -180,7 +175,7 @@ extension Coordination {
                 planned += max(work.bytes, work.isCached ? bounds.leastOfOne : bounds.workMin)
                 // The node that forwarded a command keeps counting from its arrival.
                 switch queues[lane].source {
-                case .client, .transaction: queues.restartTimeout(of: head, nowNs: nowNs)
+                case .client, .shard: queues.restartTimeout(of: head, nowNs: nowNs)
                 case .peer: break
                 }
             }

@@ -1,6 +1,5 @@
 internal import MartletCommands
 internal import MartletEssentials
-internal import MartletInjection
 internal import MartletPeerProtocol
 internal import MartletRESP
 internal import MartletRecords
@@ -58,7 +57,6 @@ extension Coordination {
         _ key: ObjectKey, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        if injected(.fallbacksReplaceLivePrimaries) { return false }
         return replicas.isHeldHere && store.isCatchingUp(on: key, context.now)
             && context.routing.canReachPrimary(of: replicas)
     }
@@ -108,16 +106,6 @@ extension Coordination {
             else { continue }
             abandonIfCatchingUp(id, &store, &context)
         }
-    }
-
-    /// This node has granted its own lock. As the arbiter it must have the previous holder's write.
-    @inline(never)
-    mutating func distrustOwnCopyIfLagging(
-        in id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        if injected(.trustsLaggingArbiter) { return }
-        guard let key = reads.rounds[id]?.key, store.mayLackWrite(of: key, context) else { return }
-        stepArbiter(.lackedCopy(context.routing.node), in: id, &store, &context)
     }
 
     /// Whether the command waits to learn if fallback nodes may take its disconnected primaries'

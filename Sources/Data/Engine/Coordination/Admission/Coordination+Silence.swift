@@ -73,10 +73,16 @@ extension Coordination {
         let bounded = request.consistency.bounded(by: replicas.primaries)
         let absent = context.absentPlaces(of: replicas, forMs: ms)
         let primaries = replicas.primaries - absent.count(below: replicas.primaries)
-        let needsPrimaries = request.kind == .begin || request.operation.isDecision
+        let needsPrimaries =
+            request.operation.isDecision || request.needsMajority(of: replicas, context)
+        if needsPrimaries,
+            !replicas.isMajority(PlaceSet(first: replicas.holders).subtracting(absent))
+        {
+            return false
+        }
+
         func fallbacks(inQuorumOf size: Int) -> Int {
-            guard !needsPrimaries else { return 0 }
-            return min(
+            min(
                 context.fallbacksAllowed(inQuorumOf: size, key, replicas),
                 replicas.fallbacks.count { context.expects($0, forMs: 0) })
         }

@@ -18,7 +18,7 @@ struct WriteNeeds: Sendable {
     var space: Space
     /// Whether it takes elements, which are lost to the client if it gets no reply.
     var consumes = false
-    /// Whether it changes part of a value. Below level 4, a fallback node needs all of it.
+    /// Whether it changes part of a value.
     var isPartial = false
 
     init(_ space: Space, isPartial: Bool = false) {

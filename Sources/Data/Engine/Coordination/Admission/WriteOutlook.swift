@@ -21,7 +21,7 @@ struct WriteOutlook {
     /// How many of them may count.
     private let fallbacksMax: Int
     private let full: FullPeers
-    private let hasReserve: Bool
+
     /// Set if the write waits for other regions, with those replicas that can be reached.
     private var regions: (quorum: RegionQuorum, reached: [NodeNumber])?
 
@@ -42,7 +42,7 @@ struct WriteOutlook {
             }
             regions = (quorum, reached)
         }
-        hasReserve = context.routing.featureLevel >= .diskReserve
+
         guard !replicas.isHeldHere || Self.fitsHint(needs, size: size, context) else {
             return
         }
@@ -70,9 +70,9 @@ struct WriteOutlook {
             needs.space = .growth
         }
         if usesReserve { needs.space = min(needs.space, .bookkeeping) }
-        let ownMax: WriteNeeds.Space =
-            context.routing.featureLevel >= .diskReserve ? .bookkeeping : .expiry
-        guard context.space.allows(needs.space > ownMax ? .growth : .reserve) else { return false }
+        guard context.space.allows(needs.space == .growth ? .growth : .reserve) else {
+            return false
+        }
         if injected(.storesRefusedWrites) { return true }
         var replicas = context.routing.replicas(of: request.key)
         if context.routing.access(to: request.key).isLogged {
@@ -103,12 +103,11 @@ struct WriteOutlook {
     /// Whether replicas below their disk floor are asked to take the write. New data goes to
     /// fallback nodes first.
     var usesReserve: Bool {
-        hasReserve
-            && !isAttainable(without: full.low, fallbacks: needs.space == .growth ? hintKeepers : 0)
+        !isAttainable(without: full.low, fallbacks: needs.space == .growth ? hintKeepers : 0)
     }
 
     private var havePeersSpace: Bool {
-        let isTakenBelowFloor = needs.space <= (hasReserve ? .bookkeeping : .removal)
+        let isTakenBelowFloor = needs.space != .growth
         return isAttainable(
             without: isTakenBelowFloor ? full.exhausted : full.low, fallbacks: hintKeepers)
     }

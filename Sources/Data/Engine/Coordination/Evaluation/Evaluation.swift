@@ -100,7 +100,7 @@ enum Evaluator {
             evaluation = evict(request.key, cached.object, version: version, &context)
         // Only a read repair asks whether it would write.
         case .step: return .reply(.ok)
-        case nil, .dynamoImport, .transaction, .optimisticRead:
+        case nil, .dynamoImport, .optimisticRead:
             if request.countsAsUse {
                 cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)
             }
@@ -133,11 +133,6 @@ enum Evaluator {
                 return bounded(
                     .reply(outcome.reply, isFound: input.exists), request, on: cached.object,
                     &context)
-            }
-            if mutation.writesCollection,
-                let refusal = refusalOfCollections(isDocument: mutation.writesDocument, context)
-            {
-                return .reply(refusal)
             }
             evaluation = .write(outcome.reply, .plain(mutation))
         }
@@ -192,9 +187,7 @@ enum Evaluator {
         .integer(
             WatchVersion.of(
                 shown?.object ?? cached.object, flushStamp: context.routing.flushStamp.rawValue,
-                nowMs: context.ttlClockMs,
-                tagsAbsent: context.routing.featureLevel >= .collections,
-                isByValue: context.routing.featureLevel >= .intents))
+                nowMs: context.ttlClockMs))
     }
 
     /// Seconds since the last write on any node, or the last access that this cache entry has seen.

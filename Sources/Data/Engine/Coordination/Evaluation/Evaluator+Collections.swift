@@ -14,11 +14,11 @@ extension Evaluator {
         let count = context.counters.reads &+ context.counters.writes
         var input = EvaluationInput(
             object, nowMs: context.now.wallMs, valueSizeMax: context.settings.valueSizeMax,
-            collectionSizeMax: context.collectionSizeMax,
+            collectionSizeMax: context.settings.collectionSizeMax,
             randomSeed: context.now.monotonicNs ^ count << 40,
             expires: !context.routing.isFollowing)
         input.replySizeMax = context.settings.replySizeMax
-        input.storesActiveTime = context.routing.featureLevel >= .recentCommands
+
         return input
     }
 
@@ -48,19 +48,5 @@ extension Evaluator {
         }
         if work >= context.work.bounds.workMin { context.work.spend(work) }
         return evaluation
-    }
-
-    /// The error for storing a collection or a document; nil if the feature level allows it.
-    /// Sessions refuse the types' own commands, but `RESTORE` and `DIMPORT` get this far.
-    static func refusalOfCollections(isDocument: @autoclosure () -> Bool, _ context: ShardContext)
-        -> Reply?
-    {
-        let level = context.routing.featureLevel
-        if level < .documents, isDocument() {
-            return .error("ERR " + FeatureLevel.documents.refusal(of: "a JSON document", at: level))
-        }
-        guard level < .collections else { return nil }
-        return .error(
-            "ERR " + FeatureLevel.collections.refusal(of: "a value other than a string", at: level))
     }
 }

@@ -34,11 +34,6 @@ extension Evaluator {
         guard var incoming = decoded, incoming.isLive(nowMs: nowMs) else {
             return .reply(Self.unfit)
         }
-        if incoming.needsCollections,
-            let refusal = refusalOfCollections(isDocument: incoming.holdsDocument, context)
-        {
-            return .reply(refusal)
-        }
         let present = shown?.object ?? store.copy(of: handle)
         // Comparing them would read all of it into memory.
         guard !present.isPaged || present.cellsSize <= 8 * record.count + 1 << 20 else {
@@ -67,7 +62,7 @@ extension Evaluator {
         incoming.valueSizeMax <= context.settings.valueSizeMax
             && incoming.payloadSize
                 <= (incoming.needsCollections
-                    ? context.collectionSizeMax : context.settings.siblingBytesMax)
+                    ? context.settings.collectionSizeMax : context.settings.siblingBytesMax)
             && Incarnation.isPlausible(incoming.context.newestEpochMs(), wallMs: context.now.wallMs)
             && incoming.latestStamp.wallMs
                 <= context.now.wallMs + clockDifferenceMsMax

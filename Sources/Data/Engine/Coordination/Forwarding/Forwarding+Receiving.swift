@@ -47,7 +47,7 @@ extension Forwarding {
             request.consistency.leavesUseUnchanged = id & ForwardRequest.noTouch != 0
             request.consistency.setWait(
                 ms: request.consistency.timeoutMs, like: context.settings.usualWait)
-            request.unwrap(context.now)
+            request.unwrap()
             guard context.confirmation.isFresh, context.accepts(header, about: request.key) else {
                 replies.refuse(request, CoordinationError.topologyChanging, .epoch, &context)
                 return nil
@@ -72,6 +72,10 @@ extension Forwarding {
             }
             return request
         case .failure(let reply): replies.respond(to: origin, reply, &context)
+        case .session(.forwardedBlock, _) where conditions.isLeaving:
+            context.refuse(id, .leaving, link)
+        case .session(.forwardedBlock, let words):
+            context.effects.append(.runForwardedBlock(words, in: database, for: origin))
         case .plan, .session:
             replies.respond(
                 to: origin, .error("ERR a command without a key was forwarded"), &context)

@@ -99,8 +99,6 @@ extension Forwarding {
         if order.count == 0, context.isSloppy(key, replicas) {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
-        // A slot's transactions are isolated only at one coordinator.
-        if queues[id].command.request.kind == .block { order = order.inPreferenceOrder }
         let isBegin = queues[id].command.request.kind == .begin
         var best: (node: NodeNumber?, fitness: Fitness) = (nil, .unreachable)
         for index in 0..<order.count {

@@ -45,7 +45,7 @@ extension Coordination {
         let key = command.request.key
         guard let claim = command.request.claim, !claim.mayWait,
             mayBatch(command, replicas, &context),
-            locksMajority(command.request, replicas, context),
+            context.usesMajorities(replicas),
             queues.queue(of: key) == nil, isFree(key, handle, &store, &context),
             let id = round(
                 .lock(claim, sinceNs: 0), needing: replicas.primaries, of: replicas, &context)
@@ -140,7 +140,7 @@ extension Coordination {
     private mutating func mayBatch(
         _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Bool {
-        !command.lock.isAlone && context.routing.featureLevel >= .proposals && levelSwitch == nil
+        !command.lock.isAlone
             && replicas.isServedHere && replicas.holders == replicas.primaries
             && replicas.remote == nil && replicas.view.epoch == context.routing.epoch
             && !(context.routing.linearizable.isUsed

@@ -15,7 +15,7 @@ internal import MartletRecords
 extension Coordination {
     /// The result of an attempt to run a command.
     enum Step {
-        /// It was evaluated, started as a transaction, or rejected.
+        /// It was evaluated or rejected.
         case done
         case wait(Line)
         case load(ofHints: Bool)
@@ -109,7 +109,7 @@ extension Coordination {
                 != false, "a lane's commands are out of order")
         if injected(.overtakesWaiting), overtakeKeyWait(command, wait, &store, &context) { return }
         if injected(.overtakesInTurns), overtakeTurn(command, wait, &store, &context) { return }
-        if case .line(let line) = wait, rejectIfSlotIsBusy(request, at: line, &context) { return }
+
         guard hasRoom(for: request) else { return rejectAsFull(request, &context) }
         let areAllCleared = queues[lane].commands.last.map { queues.isCleared($0) } ?? false
         let id = queues.add(command, to: lane)
@@ -120,7 +120,7 @@ extension Coordination {
             return forwarding.extendBatch(of: lane, with: id, conditions, &logs, &queues, &context)
         }
         // It may run without a lookup of its own, which the statistics count for each command.
-        if replicas(of: request.key, &context).isHeldHere {
+        if context.routing.replicas(of: request.key).isHeldHere {
             if let handle = store.find(request.key, &context), store.arePagesCold(context.now) {
                 prefetches.prefetchPages(for: command, handle, &store, &context)
             }
@@ -151,7 +151,7 @@ extension Coordination {
             let step = attempt(command, isCleared: isCleared, turn, &store, &context)
             if injected(.loadsChangeOrder), turn.handle != nil { reorder(lane, after: step) }
             if wait(lane, for: step, &store, &context) { return }
-            if command.request.kind == .block { queues.clear(lane, through: nil) }
+
             turn.isGranted = false
         }
         queues.close(lane)
@@ -211,10 +211,8 @@ extension Coordination {
             let head = queues.head(of: lane)
             if lockService.meetsTransaction(queues[head].command) {
                 lockService.queueBehindTransaction(head, &queues, &context)
-            } else if locksMajority(queues[head].command.request, replicas, context) {
-                queues[lockOf: head].need = .behindLock
             } else {
-                requireLock(for: head, &context)
+                queues[lockOf: head].need = .behindLock
             }
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .read(let handle, let replicas):
@@ -235,13 +233,6 @@ extension Coordination {
     @inline(__always)
     mutating func dequeue(_ id: EntryID) -> PendingCommand {
         forwarding.dequeue(id, &queues)
-    }
-
-    /// The replica set for a command that starts now.
-    @inline(__always)
-    mutating func replicas(of key: ObjectKey, _ context: inout ShardContext) -> ReplicaSet {
-        if let former = replies.transactions.pinnedReplicas(of: key) { return former }
-        return context.routing.replicas(of: key)
     }
 }
 

@@ -22,14 +22,8 @@ extension Coordination {
         if outwaitTransaction(id, &store, &context) { return }
         guard deadlineNs <= context.now.monotonicNs, !outlivesTimeout(id, &store) else {
             queues.setTimer(of: id, atNs: deadlineNs)
-            // The timer was set for the limit of held writes, or of a `SET`'s wait for a lock.
-            if wait == .line(.heldWrites) {
-                advance(lane, Turn(), &store, &context)
-            } else if wait.isForKey, waiveLock(for: id, &context),
-                let round = reads.round(of: queues[queue].state)
-            {
-                advance(lane, Turn(handle: round.handle), &store, &context)
-            }
+            // The timer was set for the limit of held writes.
+            if wait == .line(.heldWrites) { advance(lane, Turn(), &store, &context) }
             return
         }
         let wasHead = queues.head(of: lane) == id
@@ -107,7 +101,7 @@ extension Coordination {
             } else {
                 replies.rejectUnasked(command, mayHaveRun: true, &context)
             }
-        case .line(.transaction): replies.rejectUnasked(command, mayHaveRun: true, &context)
+
         case .forwardedBatch, .line(.ownWrite), .line(.quorum):
             replies.rejectUnasked(command, mayHaveRun: false, &context)
         case .line(.retry) where replies.failedWrites.awaitsProbe(request, &context):
@@ -119,8 +113,8 @@ extension Coordination {
                 .error("NOQUORUM", .notDone, "the key is locked by an unfinished transaction"),
                 &context)
         case .line(.retry)
-        where awaitsStalledReplica(command, replicas(of: request.key, &context), &context):
-            rejectRead(command, nil, replicas(of: request.key, &context), &context)
+        where awaitsStalledReplica(command, context.routing.replicas(of: request.key), &context):
+            rejectRead(command, nil, context.routing.replicas(of: request.key), &context)
         case .line(.retry) where command.lock.wasOutvoted || command.lock.wasRefused:
             rejectForQuorum(request.origin, CoordinationError.lockTimeout, &context)
         case .line(.log), .line(.retry):
@@ -153,9 +147,7 @@ extension Coordination {
     ) -> Bool {
         let (command, lane) = (queues[id].command, queues[id].lane)
         let (key, queue) = (command.request.key, queues[lane].queue)
-        guard context.routing.featureLevel >= .intents, command.request.kind != .step else {
-            return false
-        }
+        guard command.request.kind != .step else { return false }
         let isHeld =
             lockService.intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
             || precomputations.isPrecomputing(key) || isInLine(command, &context)

@@ -26,7 +26,7 @@ extension Coordination {
     ) {
         dissolveBatches(&store, &context)
         if change.isFlush { backlog.discardWrites() }
-        replies.transactions.abandon(change)
+
         forwarding.forgetRefusals()
         interruptBranches(change, &store, &context)
         logs.interrupt(change, &queues, &replies, &context)
@@ -56,9 +56,7 @@ extension Coordination {
     private mutating func requeueUndone(_ context: inout ShardContext) {
         let commands = exchange(&undone, with: []).sorted { $0.sequence > $1.sequence }
         for (command, isOvertaken) in zip(commands, recentReplies.overtake(commands)) {
-            if case .transaction = command.request.origin {
-                respond(to: command.request.origin, CoordinationError.abandoned, &context)
-            } else if isOvertaken {
+            if isOvertaken {
                 respond(to: command.request.origin, CoordinationError.topologyChanging, &context)
             } else {
                 requeue(command, &context)
@@ -85,46 +83,28 @@ extension Coordination {
             guard wait.isForKey || wait == .line(.nextPass) || wait == .line(.disk),
                 isConcerned(queues[queue].key.position)
             else { continue }
-            interrupt(lane, &context)
+            queues.park(lane, .line(.restart))
             endWaitIfUnneeded(queue, &store)
         }
     }
 
     /// The queue's read or load has been cancelled.
     mutating func interruptLanes(of queue: QueueID, _ context: inout ShardContext) {
-        for lane in queues.waitingLanes(of: queue) { interrupt(lane, &context) }
+        for lane in queues.waitingLanes(of: queue) { queues.park(lane, .line(.restart)) }
         queues.endState(of: queue)
-    }
-
-    /// The parts of a transaction fail instead of restarting.
-    private mutating func interrupt(_ lane: LaneID, _ context: inout ShardContext) {
-        guard case .transaction = queues[lane].source else {
-            return queues.park(lane, .line(.restart))
-        }
-        for id in queues.commands(in: lane) {
-            respond(to: dequeue(id).request.origin, CoordinationError.abandoned, &context)
-        }
-        queues.close(lane)
     }
 
     // MARK: Moves
 
     /// Follows a step of a move, after which this node may no longer be a primary of some keys.
-    /// Running transactions finish here.
-    ///
-    /// - Parameter former: the routing before the step.
     mutating func followMove(
-        _ change: Routing.Change, former: Routing, _ store: inout ReplicaStore,
+        _ change: Routing.Change, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
         forwarding.forgetRefusals()
         guard !change.demoted.isEmpty else { return }
         let demoted = context.routing.change(of: change.demoted)
-        replies.transactions.pin(demoted, to: former)
-        let isConcerned = { [transactions = replies.transactions] (position: Position) in
-            demoted.concerns(position) && !transactions.isRunning(position.slot)
-        }
-        stopCoordinating(where: isConcerned, &store, &context)
+        stopCoordinating(where: demoted.concerns, &store, &context)
     }
 
     /// Commands on these keys may be forwarded from now on. Their new coordinator would not see a

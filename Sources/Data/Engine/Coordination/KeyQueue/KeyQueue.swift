@@ -63,8 +63,8 @@ struct KeyLane: Sendable {
     let isExempt: Bool
     var commands = SlabList<QueueEntry>()
     var wait = Wait.nothing
-    /// Commands up to this sequence number are *cleared*: they have passed the epoch gate, held
-    /// writes and their slot's transaction. Waiting in a `Line` revokes that.
+    /// Commands up to this sequence number are *cleared*: they have passed the epoch gate and
+    /// held writes. Waiting in a `Line` revokes that.
     var clearedThrough: UInt64 = 0
     var batch = ForwardedBatch()
 }
@@ -74,7 +74,7 @@ enum Line: Hashable, Sendable {
     case epochGate
     /// The members are deciding whether an empty cluster's partitions are reassigned.
     case heldWrites
-    case transaction(slot: UInt16)
+
     /// A later pass of the event loop, or the disk's write backlog: see `HeavyWork`.
     case nextPass, disk
     /// The connection's last write, which this node made before it ceased to be a primary or ran
@@ -134,17 +134,13 @@ struct LockState: Sendable {
         case behindLock
         /// It has found a transaction on the key, and waits for the lock.
         case behindTransaction
-        /// Every primary has granted the lock and shown its copy.
-        case granted
-        /// A blind write has waited for too long.
+        /// A blind write whose majority has lost its copies: see `endWithoutMajority`.
         case waived
     }
 
     var need = Need.none
     /// Whether a replica has refused or delayed its round.
     var wasRefused = false
-    /// Whether an arbiter has failed to show its copy: see `RoundLocks.reliesOnArbiter`.
-    var asksArbiterFirst = false
     /// Whether a round that held locks has given way to a transaction: see `RoundLocks.isInOrder`.
     var locksInOrder = false
     /// Whether replicas have refused its proposal although it had locks.

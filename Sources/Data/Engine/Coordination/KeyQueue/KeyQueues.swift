@@ -123,7 +123,7 @@ struct KeyQueues: Sendable {
             switch source {
             case .client(let number): number
             case .peer(let link): UInt64(truncatingIfNeeded: link.rawValue)
-            case .transaction: 0
+            case .shard: 0
             }
         // Fibonacci hashing: the upper half of the product is well mixed.
         return Int((number &* 0x9E37_79B9_7F4A_7C15) >> 32) &+ queue.index
@@ -270,7 +270,7 @@ struct KeyQueues: Sendable {
             nextLane = next(after: lane)
             var (nextEntry, served) = (lanes[lane].commands.first, 0)
             while let id = nextEntry, served < Self.servedMax, isCleared(id),
-                entries[id].command.request.kind != .block,
+
                 !entries[id].command.request.isTransactionStep
             {
                 if entries[id].command.needsRead(replicas) {

@@ -1,7 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
-internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRecords
 internal import MartletReplication
@@ -12,14 +12,13 @@ struct HeldLocks: Sendable {
     let replicas: ReplicaSet
     let places: PlaceSet
     var isOfMajority = false
-    /// Whether a slot transaction keeps them until it ends.
-    var isKept = false
 }
 
-/// What both protocols of `ordered` mode do alike in a *locking round*, which is a quorum read that
-/// also waits for locks (`RoundLocks`): requesting them, releasing them and backing off.
+/// A *locking round* is a quorum read that also waits for locks (`RoundLocks`).
 ///
-/// `Coordination+MajorityLocks.swift` and `Coordination+Arbiter.swift` have the protocols.
+/// It takes them one replica at a time and in one order, so that rounds cannot deadlock. Each grant
+/// shows the replica's copy. The locks only make coordinators take turns: a round may restart at
+/// any time, and never goes on without them. `Coordination+LockSets.swift` chooses where it locks.
 extension Coordination {
     // MARK: Acquiring
 
@@ -35,11 +34,20 @@ extension Coordination {
         where locks.places.contains(place) && place != replicas.own {
             _ = reads.latencies.noteRequest(to: replicas.nodes[place], nowNs: nowNs)
         }
-        guard !locks.isOfMajority else { return requestNextLock(of: id, &store, &context) }
-        stepArbiter(.began, in: id, &store, &context)
+        requestNextLock(of: id, &store, &context)
     }
 
-    mutating func requestLocks(
+    /// Requests the round's next lock, or all that remain: see `RoundLocks.isInOrder`.
+    private mutating func requestNextLock(
+        of id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let next = reads.rounds.update(id) { round in
+            round.locks.takeDeferred(in: round.replicas, context.routing)
+        }
+        if let next, !next.isEmpty { requestLocks(at: next, of: id, &store, &context) }
+    }
+
+    private mutating func requestLocks(
         at places: PlaceSet, of id: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
@@ -47,20 +55,13 @@ extension Coordination {
         let (replicas, timeoutMs) = (round.replicas, context.remainingMs(until: round.deadlineNs))
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         for place in 0..<replicas.holders where places.contains(place) {
-            var mode = round.locks.mode
-            if !round.locks.isOfMajority {
-                mode = LockMode(
-                    isExclusive: round.locks.arbiters.contains(place), mode.arbiters,
-                    claim: mode.claim)
-            } else if place != replicas.own {
+            let claim = round.locks.mode.claim
+            guard place == replicas.own else {
                 let sinceNs = forwarding.clocks.leastNs(
                     replicas.nodes[place], atNs: max(1, round.startedNs),
                     nowNs: context.now.monotonicNs)
-                mode = LockMode(majoritySinceNs: sinceNs, claim: mode.claim)
-            }
-            guard place == replicas.own else {
                 let message = PeerMessage.lock(
-                    id: id, key: PeerKey(round.key), mode: mode,
+                    id: id, key: PeerKey(round.key), mode: LockMode(sinceNs: sinceNs, claim: claim),
                     fingerprint: round.fingerprint, patienceMs: timeoutMs)
                 context.send(
                     message, to: replicas.nodes[place], about: replicas,
@@ -69,9 +70,9 @@ extension Coordination {
             }
             guard
                 lockService.requestOwn(
-                    id, on: round.key, mode: mode, timeoutMs: timeoutMs, &context)
+                    id, on: round.key, round.locks, timeoutMs: timeoutMs, &context)
             else { continue }
-            if mode.claim != nil,
+            if claim != nil,
                 queues[round.queue].laneCount > 1
                     || queues[round.queue].waiting.first.map({ queues[$0].commands.count > 1 })
                         == true
@@ -88,12 +89,31 @@ extension Coordination {
         _ id: UInt64, from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        switch reads.rounds.update(id, { $0.isAwaitingLocks ? $0.locks.isOfMajority : nil }) ?? nil
-        {
-        case true: continueMajority(id, after: node, &store, &context)
-        case false: stepArbiter(.responded(node), in: id, &store, &context)
-        case nil: break
+        guard reads.rounds.update(id, { $0.isAwaitingLocks }) == true else { return }
+        noteGrant(id, by: node, &store, &context)
+    }
+
+    /// A replica has granted its lock and shown its copy.
+    @inline(never)
+    private mutating func noteGrant(
+        _ id: UInt64, by node: NodeNumber, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let isOwn = node == context.routing.node
+        let progress = reads.rounds.update(id) { round -> ReadQuorum.Effect? in
+            guard let place = round.replicas.holderPlace(of: node), round.locks.noteGrant(at: place)
+            else { return nil }
+            // The other replicas were asked about this copy as it was at the start.
+            if isOwn, case let own = store.withObject(round.handle, { $0.fingerprint }),
+                own != round.fingerprint
+            {
+                round.differing.append((place, own))
+            }
+            return round.locks.awaited.isEmpty ? round.resume() : ReadQuorum.Effect.none
         }
+        guard let effect = progress ?? nil else { return }
+        requestNextLock(of: id, &store, &context)
+        continueRead(id, with: effect, &store, &context)
     }
 
     /// A replica has refused a read's request, or has become unreachable.
@@ -107,10 +127,10 @@ extension Coordination {
         let hasWaited =
             (refusal == .late || refusal == .epoch)
             && reads.rounds.look(id) {
-                $0?.isAwaitingLocks == true && $0?.locks.isOfMajority == true
+                $0?.isAwaitingLocks == true
             }
         if hasWaited || refusal == .locked { return backOff(id, &store, &context) }
-        if stepArbiter(.failed(node, refusal), in: id, &store, &context) { return }
+
         if refusal == .unreadable || refusal == .corrupt { noteLostCopy(of: node, in: id) }
         noteRead(id, .failed, from: node, &store, &context)
         noteLockResponse(id, from: node, &store, &context)
@@ -125,8 +145,7 @@ extension Coordination {
     ) {
         guard !result.lockedPlaces.isEmpty else { return }
         let key = queues[result.queue].key
-        guard replies.transactions.keptLocks(on: key)?.round != result.id,
-            !participant.branches.hasLocks(ofRound: result.id, on: key)
+        guard !participant.branches.hasLocks(ofRound: result.id, on: key)
         else { return }
         release(result.heldLocks, on: key, &store, &context)
     }
@@ -138,8 +157,7 @@ extension Coordination {
     ) {
         let (replicas, message) = (locks.replicas, PeerMessage.unlock(locks.round, PeerKey(key)))
         // It must not overtake the writes that were made under the lock.
-        var hold = context.batches.holdForStores
-        if injected(.unlocksBeforeWriting) { hold = .none }
+        let hold = context.batches.holdForStores
         for place in 0..<replicas.holders where locks.places.contains(place) {
             if place == replicas.own {
                 unlock(key, of: KeyLocks.Owner(round: locks.round, link: nil), &store, &context)
@@ -162,13 +180,10 @@ extension Coordination {
             id, hasSucceeded: false, nowNs: context.now.monotonicNs, &context.counters)
         _ = store.releaseSnapshot(result.handle)
         releaseLocks(of: result, &store, &context)
-        // Transactions that follow each other could refuse a round without locks for ever, and a
-        // replica that has dropped an intent does so for a minute.
-        let mustLock = context.routing.featureLevel >= .proposals
         for lane in queues.waitingLanes(of: result.queue) {
             for entry in queues.commands(in: lane)
             where queues[entry].command.request.claim?.mayWait == false
-                || mustLock && queues[entry].command.request.stableSinceNs != nil
+                || queues[entry].command.request.stableSinceNs != nil
             {
                 respond(to: dequeue(entry).request.origin, TransactionStep.busy, &context)
             }
@@ -177,9 +192,10 @@ extension Coordination {
             } else {
                 let head = queues.head(of: lane)
                 queues[lockOf: head].wasRefused = true
-                if mustLock, !result.isLocking, result.replicas.isHeldHere,
-                    case let request = queues[head].command.request, !request.isTransactionStep,
-                    replies.transactions.keptLocks(on: request.key) == nil
+                // Transactions that follow each other could refuse a round without locks for ever,
+                // and a replica that has dropped an intent does so for a minute.
+                if !result.isLocking, result.replicas.isHeldHere,
+                    !queues[head].command.request.isTransactionStep
                 {
                     lockService.queueBehindTransaction(head, &queues, &context)
                 }

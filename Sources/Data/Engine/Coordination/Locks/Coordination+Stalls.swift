@@ -22,9 +22,7 @@ extension Coordination {
         if !proposals.isEmpty { reviewProposals(&store, &context) }
         if !lockService.keyLocks.isEmpty { reviewLocks(&store, &context) }
         if reads.isAwaited { reviewMajorityRounds(&store, &context) }
-        if forwarding.requests.count > 0, context.routing.featureLevel >= .proposals {
-            reviewForwards(&store, &context)
-        }
+        if forwarding.requests.count > 0 { reviewForwards(&store, &context) }
     }
 
     private mutating func reviewMajorityRounds(
@@ -61,7 +59,7 @@ extension Coordination {
             }
             let head = queues[queues.head(of: lane)].command
             guard !stalled.isEmpty else { continue }
-            let other = planMajority(for: head, round.replicas, &context)
+            let other = planLocks(for: head, round.replicas, &context)
             if round.isAwaitingLocks && other?.places.intersection(stalled).isEmpty == true
                 || Self.needsStalledReplica(head.request, round.replicas, context)
             {
@@ -92,7 +90,7 @@ extension Coordination {
         return responsive + 1 < required && required <= reachable + 1
     }
 
-    /// Looks at the locks that are in a majority round's way.
+    /// Looks at the locks that are in a round's way.
     private mutating func reviewLocks(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
         // A round that arrives later then need not wait for the probe.
@@ -110,7 +108,7 @@ extension Coordination {
                 holder.map { $0.claim != nil && nowNs >= $0.sinceNs + Self.claimWaitNs }
                 ?? lockService.intents.contains(key)
             for lock in locks
-            where lock.isOfMajority && !lock.isGranted && nowNs >= lock.sinceNs + Self.claimWaitNs {
+            where !lock.isGranted && nowNs >= lock.sinceNs + Self.claimWaitNs {
                 // One that may not wait has other keys, for which the holder's successor may wait.
                 guard isBehindClaim || lock.claim?.mayWait == false else { continue }
                 _ = lockService.keyLocks.remove(lock.owner, from: key)
@@ -120,7 +118,7 @@ extension Coordination {
                     notices.post(.ownLockBusy(round: lock.owner.round), &context)
                 }
             }
-            guard let holder, holder.isOfMajority, !holder.isRecovering,
+            guard let holder, !holder.isRecovering,
                 nowNs >= holder.sinceNs + StalledPeers.silenceNs,
                 // A long transaction holds its loops, and has said for how long.
                 holder.renewedUntilNs <= nowNs

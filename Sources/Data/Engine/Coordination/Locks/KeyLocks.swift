@@ -6,13 +6,9 @@ internal import MartletRecords
 
 /// The locks that coordinators hold or wait for at this replica.
 ///
-/// Exclusive locks exclude each other, and are granted in order of arrival. All locks of majority
-/// rounds are exclusive. They live in memory and may end at any time, since they only make
-/// coordinators take turns: a proposal without its lock is checked before it is accepted.
-///
-/// A round with an arbiter has a shared lock at each other replica, which keeps that node from
-/// coordinating an unlocked `SET`. Its locks share a key only with those that have a common
-/// arbiter, which orders them. Others are refused, since waiting for them could deadlock.
+/// They exclude each other, and are granted in order of arrival. They live in memory and may end at
+/// any time, since they only make coordinators take turns: a proposal without its lock is checked
+/// before it is accepted.
 ///
 /// A transaction's lock makes every command on its key wait, and is not dropped when it expires or
 /// its owner fails: the transaction may have committed, and is recovered first.
@@ -33,9 +29,8 @@ struct KeyLocks: Sendable {
 
     struct Lock: Sendable {
         let owner: Owner
+        /// See `LockMode.shared`.
         let isExclusive: Bool
-        /// Without those that may have lost the lock.
-        var arbiters: Arbiters
         var expiresNs: UInt64
         var claim: TransactionClaim?
         /// Whether its transaction is being recovered.
@@ -45,35 +40,17 @@ struct KeyLocks: Sendable {
         /// Nil for a round of this shard.
         var check: Check?
         var isGranted = false
-        /// Its round names no arbiter, since it has waited long enough for those with another.
-        let isImpatient: Bool
-        let isOfMajority: Bool
+        /// False if its round locks this replica alone.
+        var isOfMajority = true
         /// When it was requested, and once it is granted, when that was.
-        var sinceNs: UInt64 = 0
+        var sinceNs: UInt64
 
-        init(owner: Owner, mode: LockMode, expiresNs: UInt64, check: Check? = nil) {
-            self.owner = owner
-            isImpatient = mode.arbiters == Arbiters()
-            isOfMajority = mode.majoritySinceNs != nil
-            (isExclusive, arbiters, claim) = (mode.isExclusive, mode.arbiters, mode.claim)
-            self.expiresNs = expiresNs
-            self.check = check
-        }
-
-        fileprivate func conflicts(with other: Lock, ordersAll: Bool) -> Bool {
-            guard owner != other.owner,
-                claim != nil || other.claim != nil
-                    || ordersAll && !isImpatient && !other.isImpatient
-            else { return false }
-            // Its coordinator checks this too, but knows only the locks since its own start.
-            if isExclusive, claim?.mayWait == false, other.claim != nil,
-                other.claim?.id != claim?.id
-            {
-                return true
-            }
-            if isOfMajority || other.isOfMajority { return false }
-            if injected(.ignoresOtherArbiters) { return false }
-            return !arbiters.intersects(other.arbiters)
+        /// - Parameter timeoutMs: how long it may wait. Its lease starts when it is granted.
+        init(owner: Owner, mode: LockMode, timeoutMs: UInt32, check: Check? = nil, _ now: Now) {
+            (self.owner, self.check, sinceNs) = (owner, check, now.monotonicNs)
+            (isExclusive, claim) = (mode.isExclusive, mode.claim)
+            let ms = UInt64(timeoutMs) + (claim.map { UInt64($0.leaseMs) + 100 } ?? 0)
+            expiresNs = now.monotonicNs + ms * 1_000_000
         }
     }
 
@@ -109,10 +86,6 @@ struct KeyLocks: Sendable {
         contains(on: key) { $0.claim?.id == id && $0.isGranted && !$0.isRecovering }
     }
 
-    func isExclusive(_ owner: Owner, on key: ObjectKey) -> Bool {
-        contains(on: key) { $0.owner == owner && $0.isExclusive }
-    }
-
     /// Whether `owner` has the key's lock, and its recovery has not begun.
     func isHeld(by owner: Owner, on key: ObjectKey) -> Bool {
         contains(on: key) { $0.owner == owner && $0.isGranted && !$0.isRecovering }
@@ -124,22 +97,22 @@ struct KeyLocks: Sendable {
         return locks.values[index].indices.contains { matches(locks.values[index][$0]) }
     }
 
-    /// The keys at which a majority round waits, each with its locks.
+    /// The keys at which a round waits, each with its locks.
     var lines: [(key: ObjectKey, locks: InlineFirst<Lock>)] {
         guard waitingCount > 0 else { return [] }
         return locks.keys.indices.lazy
             .filter { locks.values[$0].count > 1 || !locks.values[$0][0].isGranted }
-            .filter { locks.values[$0].contains { $0.isOfMajority && !$0.isGranted } }
+            .filter { locks.values[$0].contains { !$0.isGranted } }
             .map { (locks.keys[$0], locks.values[$0]) }
     }
 
-    /// The peers whose majority rounds have had a lock since then, each with one such key.
+    /// The peers whose rounds have had a lock since then, each with one such key.
     func holders(sinceNs: UInt64) -> [(node: NodeNumber, key: ObjectKey)] {
         var found: [(node: NodeNumber, key: ObjectKey)] = []
         for index in locks.keys.indices
         where locks.values[index].count > 1 || locks.values[index][0].sinceNs <= sinceNs {
             for lock in locks.values[index]
-            where lock.isOfMajority && lock.isGranted && lock.sinceNs <= sinceNs {
+            where lock.isGranted && lock.sinceNs <= sinceNs {
                 guard let node = lock.check?.node, !found.contains(where: { $0.node == node })
                 else { continue }
                 found.append((node, locks.keys[index]))
@@ -155,7 +128,7 @@ struct KeyLocks: Sendable {
     func isHeld(by id: TransactionID, through link: LinkID?, on key: ObjectKey) -> Bool {
         contains(on: key) {
             $0.claim?.id == id && $0.isGranted && !$0.isRecovering
-                && (!$0.isOfMajority || $0.owner.link == link)
+                && $0.owner.link == link
         }
     }
 
@@ -173,17 +146,13 @@ struct KeyLocks: Sendable {
         contains(on: key) { $0.owner == owner }
     }
 
+    /// False for a transaction that may not wait, behind another. Its coordinator checks that too,
+    /// but knows only the locks since its own start.
     @inline(__always)
-    func admits(_ lock: Lock, on key: ObjectKey, at level: FeatureLevel) -> Bool {
-        guard let index = locks.index(of: key) else { return true }
-        return !locks.values[index].contains {
-            lock.conflicts(with: $0, ordersAll: level >= .intents)
-        }
-    }
-
-    /// The node has become unreachable, and may return without its locks.
-    mutating func forget(arbiter node: NodeNumber) {
-        updateAll { $0.arbiters.removeAll { $0 == node } }
+    func admits(_ lock: Lock, on key: ObjectKey) -> Bool {
+        if injected(.transactionsAlwaysWait) { return true }
+        guard let claim = lock.claim, !claim.mayWait, lock.isExclusive else { return true }
+        return claimsEndNs(on: key, except: claim.id) == nil
     }
 
     /// Returns false for a duplicate.
@@ -251,14 +220,6 @@ struct KeyLocks: Sendable {
         }
     }
 
-    /// A transaction's lease starts when it gets its lock, at the latest after `timeoutMs`.
-    static func leaseEndNs(of mode: LockMode, timeoutMs: UInt32, _ now: Now) -> UInt64 {
-        let ms = mode.claim.map { UInt64($0.leaseMs) + UInt64(timeoutMs) + 100 }
-        // The lease of a majority round's lock starts when it is granted.
-        let plainMs = mode.majoritySinceNs == nil ? min(timeoutMs, leaseMsMax) : timeoutMs
-        return now.monotonicNs + (ms ?? UInt64(plainMs)) * 1_000_000
-    }
-
     /// A granted lock is in another's way. It loses what its lease has allowed for waiting, which
     /// can be a minute. A driver that is still running renews it.
     ///
@@ -269,18 +230,12 @@ struct KeyLocks: Sendable {
         else { return }
         update(at: index) { lock in
             guard lock.isGranted, ofAll || lock.isExclusive, !lock.isRecovering,
-                let claim = lock.claim, claim.id.usesIntents
+                let claim = lock.claim
             else { return }
             let ms = UInt64(claim.leaseMs) + UInt64(Self.leaseMsMax)
             lock.expiresNs = min(
                 lock.expiresNs, max(lock.renewedUntilNs, now.monotonicNs + ms * 1_000_000))
         }
-    }
-
-    /// Restarts the leases of the locks that belong to no transaction.
-    mutating func renew(on key: ObjectKey, _ now: Now) {
-        let endNs = now.monotonicNs + UInt64(Self.leaseMsMax) * 1_000_000
-        update(on: key) { if $0.claim == nil { $0.expiresNs = max($0.expiresNs, endNs) } }
     }
 
     /// Grants the key's locks that need not wait any longer, and returns them.
@@ -290,7 +245,7 @@ struct KeyLocks: Sendable {
         let granted = locks.values[index].grant(nowNs: now.monotonicNs, leaseEndNs: endNs)
         waitingCount -= granted.count
         invariant(waitingCount >= 0, "a lock was granted twice")
-        if granted.first?.isOfMajority == true { firstExpiryNs = min(firstExpiryNs, endNs) }
+        if !granted.isEmpty { firstExpiryNs = min(firstExpiryNs, endNs) }
         return granted
     }
 
@@ -318,9 +273,7 @@ extension InlineFirst<KeyLocks.Lock> {
                 !mustWait || !self[index].isGranted, "an exclusive lock was granted out of turn")
             guard !mustWait, !self[index].isGranted else { continue }
             (self[index].isGranted, self[index].sinceNs) = (true, nowNs)
-            if self[index].isOfMajority, self[index].claim == nil {
-                self[index].expiresNs = leaseEndNs
-            }
+            if self[index].claim == nil { self[index].expiresNs = leaseEndNs }
             granted.append(self[index])
         }
         return granted

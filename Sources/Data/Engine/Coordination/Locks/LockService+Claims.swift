@@ -11,14 +11,15 @@ internal import MartletReplication
 /// What a transaction's locks do to other commands.
 ///
 /// A transaction locks every reachable replica of a key, so each coordinator knows of it. Every
-/// command that finds such a lock takes a lock itself, which puts it in the arbiter's queue.
+/// command that finds such a lock takes a lock itself, which puts it in line behind the
+/// transaction.
 extension LockService {
     @inline(__always)
     func meetsTransaction(_ command: PendingCommand) -> Bool {
         var isRead: Bool { command.request.operation.kind == .read }
         if injected(.readsPassTransactions), isRead { return false }
         return keyLocks.claimCount > 0 && command.lock.need != .behindTransaction
-            && command.request.kind != .watch
+
             && keyLocks.claimsEndNs(on: command.request.key) != nil
     }
     /// Makes the command lock its key. If its client is here, it also waits for the transaction's
@@ -111,37 +112,5 @@ extension LockService {
             queues.commands(in: lane).contains(where: { isBusy(queues[$0].command.request, &logs) })
         else { return }
         notices.post(.claimArrived(queues[queues[lane].queue].key), &context)
-    }
-
-    /// A transaction's lock has gone. The waits and leases of the key's other locks start now.
-    mutating func noteClaimReleased(
-        on key: ObjectKey, _ reads: inout ReadRounds, _ queues: inout KeyQueues,
-        _ context: inout ShardContext
-    ) {
-        keyLocks.renew(on: key, context.now)
-        guard let queue = queues.queue(of: key), case .reading(let id) = queues[queue].state else {
-            return
-        }
-        _ = reads.rounds.update(id) { $0.restartLockWait(context) }
-    }
-
-    /// An arbiter's grant can arrive before the release of the transaction that it has waited for.
-    func noteLockResponse(
-        from node: NodeNumber, in id: UInt64, _ reads: inout ReadRounds, _ context: ShardContext
-    ) {
-        _ = reads.rounds.update(id) { round in
-            guard round.isAwaitingLocks,
-                round.replicas.holderPlace(of: node).map(round.locks.arbiters.contains) == true,
-                keyLocks.claimsEndNs(on: round.key, except: round.locks.mode.claim?.id) != nil
-            else { return }
-            round.restartLockWait(context)
-        }
-    }
-}
-
-extension ReadRound {
-    fileprivate mutating func restartLockWait(_ context: ShardContext) {
-        let waitNs = context.lockWaitNs(timeoutMs: consistency.timeoutMs)
-        locks.untilNs = max(locks.untilNs, context.now.monotonicNs + waitNs)
     }
 }

@@ -47,19 +47,10 @@ struct LockService: Sendable {
             context.refuse(id, .locked, link)
             return false
         }
-        if let sinceNs = mode.majoritySinceNs, intents.wasDropped(on: key, sinceNs: sinceNs) {
-            context.refuse(id, .locked, link)
-            return false
-        }
-        var lock = KeyLocks.Lock(
-            owner: KeyLocks.Owner(round: id, link: link), mode: mode,
-            expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now),
-            check: check)
-        lock.sinceNs = context.now.monotonicNs
-        // The arbiter may have failed after the request was sent.
-        lock.arbiters.removeAll { $0 != context.routing.node && !context.routing.canReach($0) }
-        guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel) else {
-            keyLocks.trimLeases(on: key, ofAll: true, context.now)
+        let lock = KeyLocks.Lock(
+            owner: .init(round: id, link: link), mode: mode, timeoutMs: timeoutMs, check: check,
+            context.now)
+        guard admits(lock, sinceNs: mode.sinceNs, on: key, context.now) else {
             context.refuse(id, .locked, link)
             return false
         }
@@ -72,23 +63,31 @@ struct LockService: Sendable {
 
     /// The same for a round of this shard.
     mutating func requestOwn(
-        _ id: UInt64, on key: ObjectKey, mode: LockMode, timeoutMs: UInt32,
+        _ id: UInt64, on key: ObjectKey, _ locks: RoundLocks, timeoutMs: UInt32,
         _ context: inout ShardContext
     ) -> Bool {
         var lock = KeyLocks.Lock(
-            owner: KeyLocks.Owner(round: id, link: nil), mode: mode,
-            expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: timeoutMs, context.now))
-        lock.sinceNs = context.now.monotonicNs
-        guard keyLocks.admits(lock, on: key, at: context.routing.featureLevel),
-            mode.majoritySinceNs.map({ intents.wasDropped(on: key, sinceNs: $0) }) != true
-        else {
-            keyLocks.trimLeases(on: key, ofAll: true, context.now)
+            owner: .init(round: id, link: nil), mode: locks.mode, timeoutMs: timeoutMs, context.now)
+        lock.isOfMajority = locks.isOfMajority
+        guard admits(lock, sinceNs: locks.mode.sinceNs, on: key, context.now) else {
             notices.post(.ownLockRefused(round: id), &context)
             return false
         }
         let isNew = keyLocks.add(lock, on: key)
         invariant(isNew, "a round has locked its key twice")
         return true
+    }
+
+    /// - Parameter sinceNs: when the lock's round began.
+    @inline(__always)
+    private mutating func admits(
+        _ lock: KeyLocks.Lock, sinceNs: UInt64, on key: ObjectKey, _ now: Now
+    ) -> Bool {
+        if keyLocks.admits(lock, on: key), !intents.wasDropped(on: key, sinceNs: sinceNs) {
+            return true
+        }
+        keyLocks.trimLeases(on: key, ofAll: true, now)
+        return false
     }
 
     /// Gives a transaction the lock of a key that is free.
@@ -98,27 +97,21 @@ struct LockService: Sendable {
         _ claim: TransactionClaim, on key: ObjectKey, to owner: KeyLocks.Owner,
         _ check: KeyLocks.Check?, _ context: borrowing ShardContext
     ) {
-        let mode = LockMode(majoritySinceNs: context.now.monotonicNs, claim: claim)
-        let endNs = KeyLocks.leaseEndNs(
-            of: mode, timeoutMs: context.settings.requestTimeoutMs, context.now)
-        var lock = KeyLocks.Lock(owner: owner, mode: mode, expiresNs: endNs, check: check)
-        lock.sinceNs = context.now.monotonicNs
+        let lock = KeyLocks.Lock(
+            owner: owner, mode: LockMode(sinceNs: context.now.monotonicNs, claim: claim),
+            timeoutMs: context.settings.requestTimeoutMs, check: check, context.now)
         keyLocks.addGranted(lock, on: key)
     }
 
     /// Releases a lock, or withdraws a request for one. Returns whether others may be due.
     mutating func unlock(
-        _ key: ObjectKey, of owner: KeyLocks.Owner, _ reads: inout ReadRounds,
-        _ queues: inout KeyQueues, _ context: inout ShardContext
+        _ key: ObjectKey, of owner: KeyLocks.Owner, _ context: inout ShardContext
     ) -> Bool {
         // It has expired or was refused.
         guard let lock = keyLocks.remove(owner, from: key) else { return false }
         if let link = owner.link, !lock.isGranted { context.dropLate(owner.round, link) }
-        if let claim = lock.claim {
-            if !intents.isEmpty {
-                intents.doubt(claim.id, on: key, hasWaited: lock.isRecovering, &context)
-            }
-            noteClaimReleased(on: key, &reads, &queues, &context)
+        if let claim = lock.claim, !intents.isEmpty {
+            intents.doubt(claim.id, on: key, hasWaited: lock.isRecovering, &context)
         }
         guard keyLocks.contains(key) else { return false }
         // Other replicas may have answered these rounds before they stored the transaction's write.
@@ -143,9 +136,7 @@ struct LockService: Sendable {
     ) -> PeerMessage.Refusal? {
         let isLocking = keyLocks.contains(owner, on: key)
         if intents.blocks(key, isOrdered: isLocking, &context) {
-            let mayWait =
-                context.routing.featureLevel >= .proposals && intents.isWorthWaiting(for: key)
-            return mayWait && isLocking ? .busy : .locked
+            return isLocking && intents.isWorthWaiting(for: key) ? .busy : .locked
         }
         if injected(.readsPassMajorityLocks) { return nil }
         // Its coordinator may lack the lock, and would read past a write that is already decided.
@@ -174,11 +165,6 @@ struct LockService: Sendable {
     mutating func expire(_ lock: KeyLocks.Lock, on key: ObjectKey, _ context: inout ShardContext)
         -> Bool
     {
-        if lock.claim == nil, !lock.isOfMajority, keyLocks.claimsEndNs(on: key) != nil {
-            // It waits for a transaction, and its lease starts afterwards.
-            keyLocks.renew(on: key, context.now)
-            return false
-        }
         context.counters.lockTimeouts += 1
         return lock.isRecovering || revoke(lock, on: key, &context)
     }
@@ -189,7 +175,7 @@ struct LockService: Sendable {
     {
         guard lock.claim != nil, lock.isGranted else { return true }
         // Without the lock, this replica takes neither the transaction's intent nor its proposal.
-        if lock.isOfMajority, lock.owner.link != nil, !intents.contains(key) { return true }
+        if lock.owner.link != nil, !intents.contains(key) { return true }
         recover(lock, on: key, &context)
         return false
     }
@@ -231,13 +217,13 @@ struct LockService: Sendable {
         guard mayStoreIntent(of: id, on: key, through: link) else {
             return context.refuse(number, .locked, link)
         }
-        if record.isEmpty, context.routing.featureLevel >= .proposals {
+        if record.isEmpty {
             return context.effects.append(
                 .answer(link, .wrote(id: number, isDurable: false), after: .none))
         }
         guard context.space.allows(.reserve) else { return context.refuse(number, .diskFull, link) }
         guard !intents.isFull else { return context.refuse(number, .overloaded, link) }
-        if !record.isEmpty { intents.add(record, of: id, on: key, &context) }
+        intents.add(record, of: id, on: key, &context)
         let isDurable = context.settings.acknowledgesDurable || wantsDurability
         if isDurable { context.syncSoon() }
         let hold = Hold(batch: context.batches.last, isDurable: isDurable)

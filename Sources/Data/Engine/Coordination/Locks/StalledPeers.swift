@@ -46,28 +46,12 @@ struct StalledPeers: Sendable {
         context.routing.update(node) { $0.isStalled = true }
     }
 
-    /// Probes the replicas whose locks the round awaits. Returns whether one of them is stalled.
-    mutating func probe(for round: ReadRound, _ context: inout ShardContext) -> Bool {
-        let silent = round.locks.awaited.subtracting(round.locks.deferred)
-        let nodes = (0..<round.replicas.holders)
-            .filter { silent.contains($0) && $0 != round.replicas.own }
-            .map { round.replicas.nodes[$0] }
-        let dueNs =
-            context.now.monotonicNs + context.lockWaitNs(timeoutMs: round.consistency.timeoutMs)
-        for node in nodes where !peers.contains(where: { $0.node == node }) {
-            let id = sendProbe(to: node, round.key, fingerprint: round.fingerprint, &context)
-            peers.append(
-                Peer(node: node, key: round.key, request: id, dueNs: dueNs, isStalled: false))
-        }
-        return nodes.contains(where: contains)
-    }
-
     /// Probes a peer that is slow to respond, unless that is being done.
     mutating func probe(_ node: NodeNumber, about key: ObjectKey, _ context: inout ShardContext) {
         guard context.routing.canReach(node), !peers.contains(where: { $0.node == node }) else {
             return
         }
-        let id = sendProbe(to: node, key, fingerprint: 0, &context)
+        let id = sendProbe(to: node, key, &context)
         let waitNs = context.routing.regions.isRemote(node) ? Self.remoteProbeNs : Self.probeNs
         peers.append(
             Peer(
@@ -95,7 +79,7 @@ struct StalledPeers: Sendable {
         for (index, peer) in peers.enumerated()
         where peer.dueNs + (peer.isStalled ? 0 : context.diskAllowanceNs) <= nowNs {
             if peer.isStalled {
-                peers[index].request = sendProbe(to: peer.node, peer.key, fingerprint: 0, &context)
+                peers[index].request = sendProbe(to: peer.node, peer.key, &context)
             } else {
                 context.counters.lockTimeouts += 1
                 context.noteTimeout(of: peer.node)
@@ -106,17 +90,12 @@ struct StalledPeers: Sendable {
     }
 
     private mutating func sendProbe(
-        to node: NodeNumber, _ key: ObjectKey, fingerprint: UInt64, _ context: inout ShardContext
+        to node: NodeNumber, _ key: ObjectKey, _ context: inout ShardContext
     ) -> UInt64 {
         probeCount += 1
         let id = FlightKind.read.unusedID(probeCount)
-        let check: PeerMessage =
-            context.routing.featureLevel >= .proposals
-            ? .probe(id: id, key: PeerKey(key))
-            : .check(
-                id: id, key: PeerKey(key), fingerprint: fingerprint,
-                patienceMs: Self.requestTimeoutMs)
-        context.send(check, to: node, about: context.routing.replicas(of: key))
+        context.send(
+            .probe(id: id, key: PeerKey(key)), to: node, about: context.routing.replicas(of: key))
         return id
     }
 }

@@ -4,8 +4,8 @@ internal import MartletRecords
 /// The peers that this shard has connected to since its start.
 ///
 /// A shard serves once it has reached a majority. A peer that it has not reached by then is usually
-/// up, and may be the arbiter of a lock. Without it a command could race with another, or a
-/// transaction find too few primaries. So they wait briefly for the connection.
+/// up. Without it a transaction could find too few primaries, or lock its coordinator alone. So
+/// commands that lock wait briefly for the connection.
 struct StartupLinks: Sendable {
     private static let waitNs: UInt64 = 500_000_000
 

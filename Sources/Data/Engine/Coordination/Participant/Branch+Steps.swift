@@ -9,7 +9,8 @@ extension Branch {
     /// - Parameter stage: makes a write on the branch.
     mutating func run(
         _ request: Request, partOf command: String, usesReserve: Bool,
-        _ context: inout ShardContext, stage: (Mutation, inout Branch, inout ShardContext) -> Void
+        _ context: inout ShardContext,
+        stage: (ObjectMutation, inout Branch, inout ShardContext) -> Void
     ) -> Reply {
         invariant(!isPrepared, "a prepared branch cannot change")
         if let refusal = refusalBySize(context) { return refusal }
@@ -43,19 +44,25 @@ extension Branch {
             context.counters.reads += 1
             if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
             result = reply
-        case .write(let reply, .plain(let mutation)):
+        case .write(let reply, let mutation):
             let existed = staged.entry.object.isLive(nowMs: context.ttlClockMs(at: nowMs))
             stage(mutation, &self, &context)
             charge(sent: request.operation.payloadSize, &context)
             if let refusal = refusalBySize(context) { return refusal }
-            needs.add(WriteNeeds(.plain(mutation), of: request.operation))
+            needs.add(WriteNeeds(mutation, of: request.operation))
             if !context.feed.events.isEmpty, events.count < Self.eventsMax {
+                let plain: Mutation? = if case .plain(let plain) = mutation { plain } else { nil }
                 events += KeyEvent.all(
-                    of: request.operation, partOf: command, mutation, existed: existed,
+                    of: request.operation, partOf: command, plain, existed: existed,
                     exists: staged.entry.object.isLive(nowMs: context.ttlClockMs(at: nowMs)))
             }
             result = reply
-        case .write: fatalError("the operation may not run in a transaction")
+            if case .dynamo(_, let seen) = mutation, let dot = staged.lastDot {
+                let exceptionsMax = context.settings.tokenExceptionsMax
+                result = .bulk(
+                    Evaluator.token(
+                        of: &staged.entry, seen: seen, dot, exceptionsMax: exceptionsMax))
+            }
         }
         guard !staged.isCorrupt else { return CoordinationError.unreadable }
         if isInBlock, case let size = result.memorySize, size >= Self.countedReplySizeMin {

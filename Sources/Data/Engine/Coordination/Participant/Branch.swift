@@ -64,6 +64,9 @@ struct Branch: InFlight {
     /// Whether it has writes that no intent or decision protects from others.
     var commitsByProposal: Bool { locks.isOfMajority && hasWrites && !isPrepared }
 
+    /// Whether the replicas that it has locked are a majority, as an only replica is.
+    var hasMajority: Bool { locks.replicas.isMajority(locks.places) }
+
     /// The bytes that its writes add, for `SpaceBalance`; negative if they consume data.
     var growth: Int {
         func size(_ object: Object) -> Int {

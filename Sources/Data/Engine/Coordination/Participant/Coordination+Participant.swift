@@ -31,7 +31,10 @@ extension Coordination {
                 // Key by key it would fail too, but only after writing other keys.
                 let error = CoordinationError.unreachable(reachable, of: r, arePrimaries: false)
                 rejectForQuorum(request.origin, error, &context)
-            } else if !replicas.isHeldHere || reachable < r {
+            } else if !replicas.isHeldHere
+                || reachable < r
+                    && reachable + replicas.fallbacks.count(where: context.routing.canReach) < r
+            {
                 respond(to: request.origin, TransactionStep.unavailable, &context)
             } else if !lockService.rejectIfBusy(request, &logs, &replies, &context),
                 replies.admitValue(of: size, isSpilled: isSpilled, request, &context)
@@ -62,6 +65,9 @@ extension Coordination {
             if locksMajority(request, replicas, context) {
                 command.request.consistency = request.consistency.withMajorities(of: replicas)
             }
+            if context.atomicity(of: request.key) != .available {
+                command.request.consistency.raise([.w, .pw], toMajorityOf: replicas.primaries)
+            }
             commitStep(command, record, handle, replicas, &store, &context)
         case .release: respond(to: request.origin, StepResult.Release.noBranch.reply, &context)
         case .run, .prepare, .commitTogether:
@@ -89,16 +95,13 @@ extension Coordination {
         case .commitTogether(let keys): commitTogether(keys, of: step.id, request, &store, &context)
         case .release(let mayCommit):
             let branch = participant.branches.remove(request.key)
-            if !mayCommit, branch.isPrepared, step.id.usesIntents {
+            if !mayCommit, branch.isPrepared {
                 participant.withdrawIntent(of: branch, &lockService, &context)
             }
-            // With an arbiter, every replica's own writes wait for the locks of a complete branch.
-            var isValidated = step.validates && (branch.locks.isOfMajority || !branch.isComplete)
-            if injected(.skipsLockConfirmation), branch.locks.isOfMajority { isValidated = false }
-            if isValidated, branch.locks.isOfMajority {
+            var isValidated = step.validates && branch.locks.isOfMajority
+            if injected(.skipsLockConfirmation) { isValidated = false }
+            if isValidated {
                 participant.confirmLocks(of: branch, for: request, &lockService, &replies, &context)
-            } else if isValidated {
-                participant.validate(branch, for: request, &replies, &store, &context)
             }
             end(branch, mayCommit: mayCommit, &store, &context)
             if !isValidated {
@@ -130,7 +133,8 @@ extension Coordination {
         let reply = participant.branches[at: index].update {
             $0.refusal(toPrepare: request, &context) ?? $0.prepare()
         }
-        guard participant.branches[at: index].id.usesIntents, !reply.isError else {
+        // An intent at a minority would protect nothing.
+        guard participant.branches[at: index].hasMajority, !reply.isError else {
             return respond(to: request.origin, reply, &context)
         }
         guard !lockService.intents.isFull else { return rejectAsFull(request, &context) }
@@ -173,7 +177,7 @@ extension Coordination {
     }
 
     /// Another transaction has asked for the key. Those that may not wait for it, but are waiting,
-    /// give up: it may be ahead of them at the arbiter.
+    /// give up: it may be ahead of them at another replica.
     mutating func rejectBusySteps(
         on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {

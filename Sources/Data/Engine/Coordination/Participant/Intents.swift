@@ -37,8 +37,8 @@ struct Intents: Sendable {
         var count = 0
         /// When to ask the janitor.
         var dueNs: UInt64
-        /// From then on it may be bypassed: see `mayBypass`. 0 once it may, and only keys with
-        /// `atomicity=strict` stay blocked.
+        /// From then on it may be bypassed: see `mayBypass`. 0 once it may, and only keys that
+        /// need a majority stay blocked.
         var blocksUntilNs: UInt64
         var wasBypassed = false
     }
@@ -218,8 +218,7 @@ struct Intents: Sendable {
     /// lacks its write.
     mutating func drop(_ id: TransactionID, _ context: inout ShardContext) {
         for key in byKey.keys
-        where context.routing.featureLevel >= .proposals && find(key, where: { $0.id == id }) != nil
-        {
+        where find(key, where: { $0.id == id }) != nil {
             if droppedNs.count >= Self.countMax { droppedNs = [:] }
             lastDroppedNs = context.now.monotonicNs
             droppedNs[key] = lastDroppedNs
@@ -272,7 +271,7 @@ struct Intents: Sendable {
         for intent in byKey.values[index]
         where !intent.lacksBase && (intent.isInDoubt || !isOrdered) {
             guard doubts[intent.id]?.blocksUntilNs == 0,
-                !context.routing.isStrict(key)
+                context.atomicity(of: key) == .available
             else { return true }
             if doubts[intent.id]?.wasBypassed == false { context.counters.bypassedIntents += 1 }
             doubts[intent.id]?.wasBypassed = true
@@ -293,7 +292,7 @@ struct Intents: Sendable {
         }
     }
 
-    /// From feature level 5 on, only if a majority of the decision's primaries is gone.
+    /// Only if a majority of the decision's primaries is gone.
     private static func mayBypass(_ id: TransactionID, _ context: inout ShardContext) -> Bool {
         if injected(.bypassesSlowDecisions) { return true }
         let key = ObjectKey(TransactionDecision.key(of: id), in: .system)

@@ -14,26 +14,17 @@ struct IntentRound: InFlight {
     let replicas: ReplicaSet
     /// Of this node's own copy.
     let hold: Hold
-    /// Until then it waits for all replicas, and afterwards only for the quorum.
-    let patientUntilNs: UInt64
     let deadlineNs: UInt64
-    /// How many more primaries must store it.
-    var missing: Int
     var awaited = PlaceSet()
     /// One of these must store it too, to survive the region of the others. Empty once one has.
     var minority: [NodeNumber] = []
 
-    /// Under the locks of a majority round: the places that have stored it. It then ends as soon as
-    /// they are a majority.
-    var majority: PlaceSet?
+    var stored: PlaceSet
 
-    var isStored: Bool { (majority.map(replicas.isMajority) ?? (missing <= 0)) && minority.isEmpty }
+    var isStored: Bool { replicas.isMajority(stored) && minority.isEmpty }
 }
 
 /// Storing a branch's record as an intent, at its coordinator and at the other replicas.
-///
-/// With an arbiter, a round waits for every replica that has the lock, not only for a quorum. An
-/// arbiter without the intent could grant the next lock before the others have applied the write.
 extension Participant {
     /// Stores the intent here. Returns the step's reply for when the replicas have it too, or nil
     /// if the branch has lost its lock.
@@ -74,26 +65,20 @@ extension Participant {
         let replicas = locks.replicas
         let places = locks.places.subtracting(context.routing.unreachedPlaces(of: replicas))
         let bounded = request.consistency.bounded(by: replicas.primaries)
-        var needed = min(bounded.w, places.count(below: replicas.primaries))
-        if context.routing.isStrict(request.key) {
-            needed = max(needed, replicas.primaries / 2 + 1)
-        }
         let isDurable = context.settings.acknowledgesDurable || bounded.dw > 0
         if isDurable { context.syncSoon() }
         var round = IntentRound(
             origin: request.origin, reply: reply, replicas: replicas,
-            hold: locks.isOfMajority && record.isEmpty
+            hold: record.isEmpty
                 ? .none : Hold(batch: context.batches.last, isDurable: isDurable),
-            patientUntilNs: context.now.monotonicNs
-                + context.lockWaitNs(timeoutMs: bounded.timeoutMs),
-            deadlineNs: context.deadlineNs(timeoutMs: bounded.waitMs), missing: needed - 1,
-            awaited: places)
+            deadlineNs: context.deadlineNs(timeoutMs: bounded.waitMs), awaited: places,
+            stored: replicas.ownPlace)
         if request.regionQuorum(in: replicas) != nil, let minority = replicas.remote?.minority,
             !minority.contains(context.routing.node)
         {
             round.minority = minority
         }
-        if locks.isOfMajority { round.majority = replicas.ownPlace }
+
         if let own = replicas.own { _ = round.awaited.remove(own) }
         let awaited = round.awaited
         guard !awaited.isEmpty else { return finish(round, &replies, &context) }
@@ -113,10 +98,10 @@ extension Participant {
         let isOver = intentRounds.update(id) { round in
             guard let place = round.replicas.holderPlace(of: node), round.awaited.remove(place)
             else { return false }
-            if isStored, place < round.replicas.primaries { round.missing -= 1 }
+
             if isStored, round.minority.contains(node) { round.minority = [] }
-            if isStored { round.majority?.insert(place) }
-            return round.awaited.isEmpty || round.majority != nil && round.isStored
+            if isStored { round.stored.insert(place) }
+            return round.awaited.isEmpty || round.isStored
         }
         if isOver == true, let round = intentRounds.remove(id) { finish(round, &replies, &context) }
     }
@@ -124,9 +109,7 @@ extension Participant {
     mutating func expireIntentRounds(_ replies: inout Replies, _ context: inout ShardContext) {
         guard intentRounds.count > 0 else { return }
         for id in intentRounds.ids {
-            let dueNs = intentRounds.update(id) {
-                $0.isStored ? $0.patientUntilNs : $0.deadlineNs
-            }
+            let dueNs = intentRounds.update(id) { $0.deadlineNs }
             guard dueNs ?? .max <= context.now.monotonicNs, let round = intentRounds.remove(id)
             else { continue }
             context.counters.lockTimeouts += 1

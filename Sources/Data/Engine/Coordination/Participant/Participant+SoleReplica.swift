@@ -16,17 +16,13 @@ extension Participant {
         _ queues: inout KeyQueues, _ context: inout ShardContext
     ) -> FullGrant? {
         let key = command.request.key
-        guard replicas.isSole, !lockService.keyLocks.contains(key),
+        guard replicas.isSole, let claim = command.request.claim,
+            !lockService.keyLocks.contains(key),
             command.request.mayBeForwarded, !branches.contains(key)
         else { return nil }
         // No read round has an ID of this kind.
         let round = command.sequence << 36 | FlightKind.intent.rawValue << 32
-        let mode = LockMode(
-            isExclusive: true, Arbiters(context.routing.node), claim: command.request.claim)
-        lockService.keyLocks.addGranted(
-            KeyLocks.Lock(
-                owner: KeyLocks.Owner(round: round, link: nil), mode: mode,
-                expiresNs: KeyLocks.leaseEndNs(of: mode, timeoutMs: 0, context.now)), on: key)
+        lockService.grantAtOnce(claim, on: key, to: .init(round: round, link: nil), nil, context)
         if queues.queue(of: key) != nil { lockService.notices.post(.claimArrived(key), &context) }
         let locks = HeldLocks(round: round, replicas: replicas, places: PlaceSet(first: 1))
         return FullGrant(heldLocks: locks)

@@ -30,7 +30,6 @@ struct FullGrant: LockGrant {
 struct Participant: Sendable {
     var branches = Branches()
     var intentRounds = FlightTable<IntentRound>(.intent)
-    var validations = FlightTable<Validation>(.validation)
 
     /// A `begin` has its locks. Returns whether a branch has taken them over.
     @discardableResult
@@ -74,8 +73,16 @@ struct Participant: Sendable {
         branches[at: index].setClock(step.nowMs)
         return branches[at: index].run(
             inner, partOf: command, usesReserve: step.usesReserve, &context
-        ) {
-            store.stage($0, in: &$1.staged, nowMs: $1.nowMs, mayRetire: $1.isComplete, &$2)
+        ) { mutation, branch, context in
+            switch mutation {
+            case .plain(let plain):
+                store.stage(
+                    plain, in: &branch.staged, nowMs: branch.nowMs, mayRetire: branch.isComplete,
+                    &context)
+            case .dynamo(let value, let seen):
+                store.stage(value, seen: seen, in: &branch.staged, &context)
+            case .probe, .imported: fatalError("the operation may not run in a transaction")
+            }
         }
     }
 }

@@ -18,9 +18,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Step? {
         let access = context.routing.access(to: command.request.key)
-        if access.isDraining, command.request.kind != .step,
-            !command.request.isPartOfSlotTransaction
-        {
+        if access.isDraining, command.request.kind != .step {
             // The change may be waiting for another key of its transaction.
             guard command.request.kind == .begin,
                 context.now.monotonicNs >= command.arrivedNs + Branch.shortLeaseNs

@@ -58,12 +58,15 @@ extension PartitionLogs {
 
     /// The reply to a request that never reaches a log.
     private static func refusal(ofLogged request: Request) -> Reply? {
-        if request.isPartOfSlotTransaction { return CoordinationError.blockNotAtomic }
+
         if request.stableSinceNs != nil { return TransactionStep.busy }
         switch request.operation.engineOperation {
-        case .transaction: return CoordinationError.blockNotAtomic
+
         case .dynamoImport, .evict: return Evaluator.unfit
         case .step(let step):
+            if case .run(let inner, _) = step.kind, !inner.mayRunInTransaction {
+                return CoordinationError.blockNotAtomic
+            }
             return request.kind == .begin && !step.id.isLinearizable
                 ? TransactionStep.needsLog : nil
         case nil, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .version, .idleTime,
@@ -102,12 +105,6 @@ extension PartitionLogs {
         stage(.probe, in: &staged, nowMs: nowMs, &context)
         let index = log(staged, partition, &store, &context) ?? 0
         hold(.ok, to: probe, until: index, partition, &context)
-    }
-}
-
-extension Request {
-    var isPartOfSlotTransaction: Bool {
-        if case .transaction = origin { true } else { false }
     }
 }
 

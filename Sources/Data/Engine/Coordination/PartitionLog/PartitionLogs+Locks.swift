@@ -65,7 +65,7 @@ extension PartitionLogs {
             }
             let reply = branch.run(inner, partOf: name, usesReserve: step.usesReserve, &context) {
                 mutation, branch, context in
-                stage(.plain(mutation), in: &branch.staged, nowMs: branch.nowMs, &context)
+                stage(mutation, in: &branch.staged, nowMs: branch.nowMs, &context)
             }
             all[index].state?.locks[request.key]?.branch = branch
             replies.respond(to: request.origin, reply, &context)

@@ -32,7 +32,7 @@ extension Coordination {
     ) -> Bool {
         var isEnough = replicas.isAnyPairMajority
         if injected(.proposesWithoutLocks) { isEnough = true }
-        guard isEnough, levelSwitch == nil, !collisions.contended.contains(key, context.now),
+        guard isEnough, !collisions.contended.contains(key, context.now),
             !lockService.keyLocks.contains(key), !lockService.intents.contains(key),
             !participant.branches.contains(key)
         else { return false }
@@ -87,8 +87,7 @@ extension Coordination {
         return true
     }
 
-    /// Proposes a write without locks, or under those of a slot transaction, with the reads and
-    /// blind writes that wait for the same key.
+    /// Proposes a write without locks, with the reads and blind writes that wait for the same key.
     ///
     /// - Parameter lane: the running lane that the command has left, if it had one.
     mutating func proposeAtOnce(
@@ -96,12 +95,7 @@ extension Coordination {
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (command, evaluation) = evaluated
-        let locks =
-            replies.transactions.locksToPropose(command.request)
-            ?? HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
-        if locks.isKept, !hasOwnLock(ofRound: locks.round, on: command.request.key) {
-            return respond(to: command.request.origin, CoordinationError.watchLost, &context)
-        }
+        let locks = HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
         guard var draft = draft(evaluation, for: command, handle, locks, &store, &context) else {
             return
         }
@@ -133,8 +127,8 @@ extension Coordination {
         let index = proposals.table.insert(
             Proposal(
                 staged: store.beginStaging(handle), handle: handle, first: command,
-                votes: Votes(replicas, locked: locks.places, needsLock: locks.isKept),
-                lockRound: locks.round, keepsLocks: locks.isKept), for: command.request.key)
+                votes: Votes(replicas, locked: locks.places, needsLock: false),
+                lockRound: locks.round), for: command.request.key)
         stage(mutation, needs, of: command.request, inProposalAt: index, &store, &context)
         if command.request.receipt != nil {
             proposals.table.values[index].add(reply, to: command.request)
@@ -365,7 +359,7 @@ extension Coordination {
         (write.lock, write.needsLock, write.isResent) = (
             proposals.table.values[index].lockRound, votes.needsLock, isResent
         )
-        write.keepsLock = proposals.table.values[index].keepsLocks
+
         let (key, receipts) = (
             PeerKey(proposals.table.keys[index]), proposals.table.values[index].receipts
         )

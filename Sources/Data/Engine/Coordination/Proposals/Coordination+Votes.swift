@@ -80,7 +80,7 @@ extension Coordination {
             ObjectPatch.isPatch(record) ? store.snapshotForHint(proposal.handle, context) : nil
         let wantsDurability = writes.rounds.update(id) { round in
             (round.isProposed, round.whole) = (false, whole)
-            round.lockRound = proposal.keepsLocks ? 0 : proposal.lockRound
+            round.lockRound = proposal.lockRound
             return round.quorum.wantsDurability
         }
         let isDurable = context.settings.acknowledgesDurable || wantsDurability == true
@@ -163,10 +163,6 @@ extension Coordination {
                 replies.dropLate(request.origin, &context)
             } else if request.kind == .step {
                 respond(to: request.origin, TransactionStep.lost, &context)
-            } else if proposal.keepsLocks, refusal?.isContention == true,
-                request.operation.kind != .read
-            {
-                respond(to: request.origin, CoordinationError.watchLost, &context)
             } else if refusal == .diskFull, request.operation.kind != .read {
                 refuse(request, CoordinationError.diskFull, .diskFull, &context)
             } else if refusal == .fenced || refusal == .epoch || refusal?.isContention == true
@@ -331,7 +327,7 @@ extension Coordination {
         if injected(.reusesDoubtfulDots) { mayBeMerged = false }
         store.endStaging(proposal.staged, mayBeMerged: mayBeMerged)
         store.unpin(proposal.handle)
-        if proposal.lockRound != 0, !proposal.keepsLocks {
+        if proposal.lockRound != 0 {
             let places = votes.locked.subtracting(votes.accepted.union(kept))
             notices.post(
                 .release(

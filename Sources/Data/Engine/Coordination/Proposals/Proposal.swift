@@ -21,8 +21,6 @@ struct Proposal: InFlight {
     var votes: Votes
     /// The round that has taken its locks; 0 if it has only its own replica.
     let lockRound: UInt64
-    /// Whether those locks outlast it: see `HeldLocks.isKept`.
-    var keepsLocks = false
     /// The ID of its `WriteRound`.
     var id: UInt64 = 0
     var startedNs: UInt64 = 0

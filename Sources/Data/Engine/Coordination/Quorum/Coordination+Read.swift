@@ -35,25 +35,24 @@ extension Coordination {
         let consistency = logged ?? queues[head].command.request.consistency
         var (bounded, locks) = (consistency.bounded(by: replicas.primaries), RoundLocks())
         let needsLock = logged == nil && queues[head].command.needsLock(replicas)
-        if needsLock, locksMajority(queues[head].command.request, replicas, context) {
-            guard
-                let planned = planMajority(for: queues[head].command, replicas, &context)
-            else {
+        if needsLock {
+            guard let planned = planLocks(for: queues[head].command, replicas, &context) else {
                 endWithoutMajority(dequeue(head), handle, replicas, &store, &context)
                 return false
             }
-            let quorum =
-                replicas.isMajority(planned.places)
-                ? consistency.withMajorities(of: replicas) : consistency.withoutReadQuorum
+            var quorum = consistency
+            if replicas.isMajority(planned.places) {
+                quorum = consistency.withMajorities(of: replicas)
+            } else if queues[head].command.request.operation.kind == .blindWrite {
+                quorum = consistency.withoutReadQuorum
+            }
             (bounded, locks) = (quorum.bounded(by: replicas.primaries), planned)
         }
         let (isUnknown, fingerprint) = store.withObject(handle) { ($0.isUnknown, $0.fingerprint) }
         var (quorum, order) = planRead(for: head, bounded, isUnknown: isUnknown, replicas, &context)
-        if locks.isOfMajority {
+        if locks.isLocking {
             locks.places.each { if $0 < replicas.primaries { _ = quorum.askAlso($0) } }
             quorum.hold()
-        } else if needsLock {
-            locks = planArbiterRound(for: queues[head].command, replicas, &quorum, &context)
         }
         var (asked, next) = (PlaceSet(), quorum.advance())
         while case .ask(let place) = next {
@@ -67,7 +66,7 @@ extension Coordination {
         }
         reads.hedgeBudget.noteRead()
         if case .merge = next {
-            // A fallback's hints, or a locked key's own copy, are all that the command asks for.
+            // A fallback's hints are all that the command asks for.
             evaluate(dequeue(head), on: handle, replicas, &store, &context)
             return false
         }
@@ -93,8 +92,7 @@ extension Coordination {
                     timeoutMs: isGlobal ? Self.globalRoundMs : context.settings.requestTimeoutMs))
         }
         invariant(queues.isServed(head), "a read does not serve the command that started it")
-        var sinceNs = queues[head].command.request.stableSinceNs ?? 0
-        if sinceNs != 0, context.routing.featureLevel < .intents { sinceNs = 0 }
+        let sinceNs = queues[head].command.request.stableSinceNs ?? 0
         let id = reads.rounds.insert(
             ReadRound(
                 quorum: quorum, key: key, replicas: replicas, queue: queue, handle: handle,
@@ -180,9 +178,9 @@ extension Coordination {
     ) {
         if case .failed = response {
             let isReachable = context.routing.canReach(node)
-            guard !restartMajority(id, failedAt: node, isUnfit: isReachable, &store, &context)
+            guard !restartLocking(id, failedAt: node, isUnfit: isReachable, &store, &context)
             else { return }
-            if isReachable { stepArbiter(.lackedCopy(node), in: id, &store, &context) }
+
             addFallbacks(to: id, &context)
         }
         // A late response.
@@ -229,9 +227,9 @@ extension Coordination {
         }
         var (hasWritten, lastWrite, isProposed) = (!isReplicated, UInt64(0), false)
         if result.isOfMajority {
-            let isKept = replies.transactions.keptLocks(on: queues[result.queue].key) != nil
+
             isProposed =
-                isUsable && !isKept
+                isUsable
                 && runUnderMajority(result, isReplicated: isReplicated, &store, &context)
             unassignLanes(of: result.queue)
         } else {
@@ -254,7 +252,7 @@ extension Coordination {
         let key = queues[result.queue].key
         guard !proposals.table.contains(key) else { return false }
         if injected(.proposesWithoutOwnLock) { return !participant.branches.contains(key) }
-        return !result.isOfMajority || hasOwnLock(ofRound: result.id, on: key)
+        return hasOwnLock(ofRound: result.id, on: key)
     }
 
     /// Closes the lanes that `body` empties.
@@ -282,9 +280,7 @@ extension Coordination {
             let isRead = queues[id].command.request.operation.kind == .read
             if injected(.readsOvertakeWrites), !isRead { continue }
             guard isRead, !postponeIfHeavy(id, result.handle, &store, &context) else { return }
-            if let sinceNs = queues[id].command.request.stableSinceNs,
-                context.routing.featureLevel >= .intents
-            {
+            if let sinceNs = queues[id].command.request.stableSinceNs {
                 // The replicas were asked about no time, or a later one: it needs its own round.
                 guard result.sinceNs != 0, result.sinceNs <= sinceNs else { return }
                 guard result.isUnanimous else {
@@ -292,15 +288,9 @@ extension Coordination {
                     continue
                 }
             }
-            var shown = result.shown
-            if queues[id].command.request.kind == .watch {
-                // A watched key's version must include what the lock's last holder has written.
-                shown = nil
-                replies.transactions.keep(result.heldLocks, on: queues[result.queue].key)
-            }
             evaluate(
                 dequeue(id), on: result.handle,
-                after: Reading(shown: shown, hasPrimary: result.hasPrimary),
+                after: Reading(shown: result.shown, hasPrimary: result.hasPrimary),
                 result.replicas, &store, &context)
         }
     }
@@ -317,15 +307,19 @@ extension Coordination {
             if postponeIfHeavy(id, handle, &store, &context) { return }
             let command = queues[id].command
             let request = command.request
-            // Its write must be a proposal, or wait for one.
+            // Its write must be a proposal, or wait for one or for a transaction.
             if request.operation.kind != .read,
                 locksMajority(request, result.replicas, context)
                     || proposals.table.contains(request.key)
-                    || replies.transactions.locksToPropose(request) != nil
+                    || !result.isLocking && result.replicas.isHeldHere
+                        && lockService.meetsTransaction(command)
+                    || context.routing.hasUnreachable
+                        && context.routing.isMajorityGone(result.replicas)
+                        && request.needsMajority(of: result.replicas, context)
             {
                 // The key has become `ordered` since it arrived, and another read would not help.
                 if request.kind == .plain, request.operation.kind == .readModifyWrite,
-                    request.operation.readsReplicas
+                    request.operation.readsReplicas, context.isOrdered(request.key)
                 {
                     queues.update(id) { $0.kind = .stateDependent }
                 }
@@ -336,13 +330,9 @@ extension Coordination {
                     for: dequeue(id), handle, result, &replies, &store, &context)
                 continue
             }
-            if request.kind == .watch, command.needsLock(result.replicas) { break }
-            if !result.isLocking, meetsLock(command, result.replicas, &context) { break }
             if request.stableSinceNs != nil { break }
             let needsRead = command.needsRead(result.replicas)
-            // Copies that differ need a write or a repair, even if the command changes nothing.
-            var scope = EvaluationScope(
-                hasSeenAll: result.isComplete && (!hasWritten || lastWrite != 0))
+            var scope = EvaluationScope()
             var evaluation = Evaluator.evaluate(
                 request, handle: handle, in: scope, &store, &context)
             let error = Self.fallbackError(
@@ -368,9 +358,7 @@ extension Coordination {
             } else {
                 hasWritten = true
             }
-            var dequeued = dequeue(id)
-            if result.isComplete { dequeued.lock.need = .granted }
-            perform(evaluation, for: dequeued, handle, result.replicas, &store, &context)
+            perform(evaluation, for: dequeue(id), handle, result.replicas, &store, &context)
             if hasWritten { lastWrite = lastWrites.write(of: handle, &store) }
         }
         // Lanes that got nothing from this round go first in the next.

@@ -77,6 +77,9 @@ extension Coordination {
     mutating func addFallbacks(to id: UInt64, _ context: inout ShardContext) {
         _ = reads.rounds.update(id) { round in
             guard !round.isDetached, !round.hasFallbacks, !round.quorum.canAskMore else { return }
+            guard round.sinceNs == 0 || context.atomicity(of: round.key) == .available else {
+                return
+            }
             let places = context.fallbacksToRead(
                 inQuorumOf: round.consistency.r, round.key, round.replicas)
             round.hasFallbacks = !places.isEmpty
@@ -223,7 +226,7 @@ extension Coordination {
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
         // The key would otherwise stay unreadable until space returns.
         let usesReserve =
-            !context.fullPeers.isEmpty && context.routing.featureLevel >= .diskReserve
+            !context.fullPeers.isEmpty
             && 1 + context.countPeersWithSpace(in: round.replicas)
                 < max(round.consistency.r, round.consistency.pr)
         for place in 0..<round.replicas.primaries where behind.contains(place) {
@@ -246,17 +249,14 @@ extension Coordination {
         let (round, nowNs) = (readRound(id), context.now.monotonicNs)
         guard nowNs < round.deadlineNs else {
             // The commands that have time left try again.
-            if round.isAwaitingLocks, round.locks.isOfMajority {
-                return failRead(id, nil, &store, &context)
-            }
-            if stepArbiter(.timedOut, in: id, &store, &context) { return }
+            if round.isAwaitingLocks { return failRead(id, nil, &store, &context) }
             for node in round.awaitedNodes { context.noteTimeout(of: node) }
             let repairs = (0..<round.replicas.primaries).count(where: round.quorum.isRepairing)
             context.counters.repairsFailed += UInt64(repairs)
             if round.isDetached { return reads.discard(id, nowNs: nowNs) }
             return failRead(id, round.quorum.shortfall, &store, &context)
         }
-        if !isSlow, stepArbiter(.timerFired, in: id, &store, &context) { return }
+
         if !isSlow || !round.isDeadlineScheduled {
             _ = reads.rounds.update(id) { $0.isDeadlineScheduled = true }
             reads.deadlines.schedule(id, atNs: round.deadlineNs, nowNs: nowNs)

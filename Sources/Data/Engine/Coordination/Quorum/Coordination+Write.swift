@@ -73,7 +73,7 @@ extension Coordination {
         }
         let stored = StoredWrite(
             record: record, reply: reply, needs: needs, size: size, unreached: unreached,
-            isOverwrite: mutation.isOverwrite(at: context.routing.featureLevel))
+            isOverwrite: mutation.isOverwrite)
         send(stored, for: command, handle, replicas, &store, &context)
     }
 

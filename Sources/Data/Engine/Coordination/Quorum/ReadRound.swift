@@ -91,8 +91,8 @@ struct ReadRound: InFlight {
     var hasFallbacks = false
     /// Whether another node that is a primary has responded.
     var hasPrimary = false
-    /// The result may be out of date: an overwrite has superseded something since the start, or an
-    /// arbiter has failed.
+    /// The result may be out of date: an overwrite has superseded something since the start, or a
+    /// proposal was accepted beside its lock.
     var isStale = false
     /// Whether a replica that it awaited has become unreachable.
     var hasLostReplica = false

@@ -50,7 +50,7 @@ struct ReadRounds: Sendable {
                 hasPrimary: round.hasPrimary, isStale: round.isStale,
                 isLocking: round.locks.isLocking, lockedPlaces: round.locks.places,
                 isOfMajority: round.locks.isOfMajority, locksAll: round.locks.locksAll,
-                isComplete: round.locks.isLocking
+                isComplete: round.locks.isOfMajority
                     && (0..<round.replicas.primaries).allSatisfy(round.quorum.isCounted),
                 sinceNs: round.sinceNs, isUnanimous: round.differing.isEmpty)
         }

@@ -8,9 +8,9 @@ internal import MartletRecords
 /// command of its connection and key has overtaken must fail instead, or they would take effect out
 /// of order. That is rare, so noting a reply costs one append, and only the question is expensive.
 struct RecentReplies: Sendable {
-    /// A connection and a key. Without a source it stands for all connections.
+    /// A connection and a key.
     private struct Subject: Hashable {
-        let source: RequestSource?
+        let source: RequestSource
         let position: Position
     }
 
@@ -22,9 +22,7 @@ struct RecentReplies: Sendable {
 
     @inline(__always)
     mutating func note(to origin: Request.Origin, on position: Position, sequence: UInt64) {
-        // The part of a transaction does not tell whose it is.
-        let source: RequestSource? = if case .transaction = origin { nil } else { origin.source }
-        entries.append((Subject(source: source, position: position), sequence))
+        entries.append((Subject(source: origin.source, position: position), sequence))
         guard entries.count > Self.countMax, let oldest = entries.popFirst() else { return }
         forgotten = max(forgotten, oldest.sequence)
     }
@@ -45,8 +43,8 @@ struct RecentReplies: Sendable {
         return commands.map { command in
             let position = command.request.key.position
             let own = latest[Subject(source: command.request.origin.source, position: position)]
-            let any = latest[Subject(source: nil, position: position)]
-            return max(forgotten, own ?? 0, any ?? 0) > command.sequence
+
+            return max(forgotten, own ?? 0) > command.sequence
         }
     }
 }

@@ -91,8 +91,7 @@ extension ReplicaService {
     ) {
         var write = write
         // An intent that counts towards a majority has reserved the space of its write.
-        let keepsIntents = context.routing.featureLevel >= .proposals
-        if context.space.isLow, keepsIntents,
+        if context.space.isLow,
             intents.contains(write.record, on: store.withEntry(handle) { $0.key })
         {
             write.usesReserve = true
@@ -103,8 +102,7 @@ extension ReplicaService {
             if !isMerged, ObjectPatch.isPatch(write.record) {
                 noteMissed(write, handle, &store, context)
             }
-            // Rounds with an arbiter do not count on a replica below its disk floor.
-            if !intents.isEmpty, isMerged || context.space.isLow && !keepsIntents {
+            if !intents.isEmpty, isMerged {
                 intents.noteWrite(write.record, on: store.withEntry(handle) { $0.key }, &context)
             }
             return
@@ -132,7 +130,7 @@ extension ReplicaService {
             return refusal
         }
         guard store.hasLaggingKeys, case let key = store.withEntry(handle, { $0.key }),
-            lockService.keyLocks.isExclusive(owner, on: key),
+            lockService.keyLocks.contains(owner, on: key),
             withholdsCopy(of: key, &store, &context)
         else { return nil }
         return .unreadable
@@ -146,14 +144,14 @@ extension ReplicaService {
         store.noteLag(behind: CellSource(key: key, node: write.node), context)
     }
 
-    /// Whether a replica grants its exclusive lock without showing its copy, which the round needs
+    /// Whether a replica grants its lock without showing its copy, which the round needs
     /// for the previous holder's write. If the others are no majority, that write needed this
     /// replica, and so does the round.
     @inline(never)
     private static func withholdsCopy(
         of key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
-        if injected(.trustsLaggingArbiter) { return false }
+
         let replicas = context.routing.replicas(of: key)
         return store.mayLackWrite(of: key, context)
             && 2 * context.routing.countPeers(in: replicas, asFitAs: .noSpace) > replicas.primaries

@@ -17,10 +17,10 @@ extension PendingCommand {
     @inline(__always)
     func needsLock(_ replicas: ReplicaSet) -> Bool {
         switch (lock.need, request.kind) {
-        case (.granted, _), (.waived, _): false
+        case (.waived, _): false
         case (.behindTransaction, _), (_, .begin): replicas.isHeldHere
-        case (.behindLock, _), (_, .stateDependent), (_, .watch): replicas.canLock
-        case (_, .plain), (_, .streamedRead), (_, .optimisticRead), (_, .block), (_, .step): false
+        case (.behindLock, _), (_, .stateDependent): replicas.canLock
+        case (_, .plain), (_, .streamedRead), (_, .optimisticRead), (_, .step): false
         }
     }
 
@@ -28,7 +28,7 @@ extension PendingCommand {
     /// write does not supersede is then a later write.
     @inline(__always)
     func hasSeenAll(_ replicas: ReplicaSet, _ unreached: PlaceSet) -> Bool {
-        if lock.need == .granted { return true }
+
         guard replicas.isHeldHere, needsRead(replicas) else { return false }
         let bounded = request.consistency.bounded(by: replicas.primaries)
         // With fewer primaries than r, fallbacks may have responded for some.

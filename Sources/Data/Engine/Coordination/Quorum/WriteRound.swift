@@ -57,7 +57,7 @@ struct WriteRound: InFlight {
         @inline(__always)
         init?(_ command: PendingCommand, beside writeBytes: Int) {
             if writeBytes + command.request.operation.payloadSize > Self.bytesMax { return nil }
-            if case .transaction = command.request.origin { return nil }
+
             if case .probe = command.request.origin { return nil }
             (operation, consistency) = (command.request.operation, command.request.consistency)
             (beginByNs, receipt) = (command.request.beginByNs, command.request.receipt)

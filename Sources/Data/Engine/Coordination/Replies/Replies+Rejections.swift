@@ -32,9 +32,6 @@ extension Replies {
         guard context.now.monotonicNs >= request.beginByNs else { return false }
         switch request.origin {
         case .peer: dropLate(request.origin, &context)
-        case .transaction:
-            let text = "the transaction timed out on the node that forwarded it"
-            respond(to: request.origin, .error("TRYAGAIN", .notDone, text), &context)
         case .client, .probe, .eviction: return false
         }
         return true
@@ -96,7 +93,7 @@ extension Replies {
     mutating func admitValue(
         of size: Int, isSpilled: Bool, _ request: Request, _ context: inout ShardContext
     ) -> Bool {
-        guard size >= BranchBudget.countedSizeMin, let id = request.claim?.id, id.usesIntents else {
+        guard size >= BranchBudget.countedSizeMin, let id = request.claim?.id else {
             return true
         }
         let limit = max(

@@ -8,7 +8,7 @@ internal import MartletRESP
 /// A reply to a client or a forwarding peer becomes an effect. The other recipients are within the
 /// shard, and are kept here so that they see a reply at once.
 struct Replies: Sendable {
-    var transactions = Transactions()
+
     var failedWrites = FailedWrites()
     /// Taken at each tick.
     var evictionReplies: [(number: UInt64, reply: Reply)] = []
@@ -34,8 +34,6 @@ struct Replies: Sendable {
             var bytes: [UInt8] = []
             ReplyEncoder.betweenNodes.encode(reply, into: &bytes)
             context.effects.append(.answer(link, .forwarded(id: id, reply: bytes), after: hold))
-        case .transaction(let slot, let number):
-            transactions.noteReply(slot, number, reply, after: hold)
         case .eviction(let number): if number > 0 { evictionReplies.append((number, reply)) }
         case .probe(let subject):
             // After a success, the caller wakes `Line.retry`.

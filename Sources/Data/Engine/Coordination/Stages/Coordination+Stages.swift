@@ -56,7 +56,7 @@ extension Coordination {
         {
             return .stop(step)
         }
-        let replicas = replicas(of: command.request.key, &context)
+        let replicas = context.routing.replicas(of: command.request.key)
         if context.routing.hasUnreachable,
             let step = routeAroundFailures(command, replicas, &context)
         {
@@ -75,12 +75,21 @@ extension Coordination {
     ) -> Step? {
         if Self.awaitsVerdict(command, replicas, &context) { return .wait(.retry) }
         if Self.awaitsSilentReplicas(command.request, replicas, &context) { return .wait(.quorum) }
+        let request = command.request
+        guard context.routing.isMajorityGone(replicas) else { return nil }
         // Only then may a transaction commit without its decision.
-        guard context.routing.featureLevel >= .proposals, command.request.operation.isDecision,
-            command.request.mayBeForwarded, context.routing.isMajorityGone(replicas),
+        if request.operation.isDecision, request.mayBeForwarded,
             !context.routing.canReachMajority(of: replicas)
+        {
+            rejectForQuorum(request.origin, TransactionStep.unavailable, &context)
+            return .done
+        }
+        // A primary may reach those that this node cannot.
+        guard request.needsMajority(of: replicas, context),
+            replicas.isServedHere || !request.mayBeForwarded
+                || !context.routing.canReachPrimary(of: replicas)
         else { return nil }
-        rejectForQuorum(command.request.origin, TransactionStep.unavailable, &context)
+        rejectForQuorum(request.origin, CoordinationError.noMajority, &context)
         return .done
     }
 
@@ -95,7 +104,7 @@ extension Coordination {
             return .wait(.ownWrite)
         }
         let canForward = request.mayBeForwarded && context.routing.canReachPrimary(of: replicas)
-        if replicas.isUnverified, replicas.isHeldHere || request.kind == .block {
+        if replicas.isUnverified, replicas.isHeldHere {
             if canForward { return .forward }
             refuse(request, CoordinationError.unverified, .unreadable, &context)
             return .done
@@ -103,8 +112,8 @@ extension Coordination {
         // A pipeline that has started on the fallback copy stays there, to see its own writes.
         let hasStarted = turn.handle.map { store.isFallbackCopy($0) } ?? false
         let mayStart = !canForward && context.isSloppy(request.key, replicas)
-        let mayContinue = hasStarted && !(canForward && request.kind == .block)
-        if replicas.own != nil, mayStart || mayContinue { return nil }
+
+        if replicas.own != nil, mayStart || hasStarted { return nil }
         if request.mayBeForwarded { return .forward }
         refuse(request, CoordinationError.topologyChanging, .epoch, &context)
         return .done
@@ -112,7 +121,6 @@ extension Coordination {
 
     // MARK: Admit
 
-    /// A block ends here: it takes its slot, and its parts pass the stages on their own.
     @inline(__always)
     private mutating func admit(
         _ command: PendingCommand, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
@@ -137,8 +145,7 @@ extension Coordination {
         {
             return .wait(.retry)
         }
-        return command.request.kind == .block
-            ? startSlotTransaction(command, replicas, &context) : nil
+        return nil
     }
 
     // MARK: Load
@@ -222,12 +229,9 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Step {
         switch command.request.kind {
-        case .block: fatalError("a block has passed admission")
+
         case .begin, .step: return attemptStep(command, on: handle, replicas, &store, &context)
-        case .plain, .streamedRead, .optimisticRead, .stateDependent, .watch: break
-        }
-        if replies.transactions.locksToPropose(command.request) != nil {
-            return proposal(of: command, handle, replicas, &store, &context)
+        case .plain, .streamedRead, .optimisticRead, .stateDependent: break
         }
         if let sinceNs = command.request.stableSinceNs {
             if command.needsRead(replicas),
@@ -249,28 +253,18 @@ extension Coordination {
                 context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
             return isAttached ? .done : .read(handle, replicas)
         }
-        if command.request.operation.kind == .blindWrite,
-            locksMajority(command.request, replicas, context)
+        // A write with a causal context or a lower quorum is outside the guarantee.
+        if context.usesMajorities(replicas),
+            command.request.isOrderedAssignment(among: replicas, context)
         {
-            // A write with a causal context or a lower quorum is outside the guarantee.
-            if command.request.isOrderedAssignment(among: replicas, context) {
-                return mayProposeAtOnce(command.request.key, replicas, &context)
-                    ? proposal(of: command, handle, replicas, &store, &context)
-                    : .lock(handle, replicas)
+            guard mayProposeAtOnce(command.request.key, replicas, &context) else {
+                return .lock(handle, replicas)
             }
-        } else if meetsLock(command, replicas, &context) {
-            return .lock(handle, replicas)
+            return .propose(
+                Evaluator.evaluate(command.request, handle: handle, &store, &context), handle,
+                replicas)
         }
         evaluate(command, on: handle, replicas, &store, &context)
         return .done
-    }
-
-    @inline(__always)
-    private func proposal(
-        of command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Step {
-        .propose(
-            Evaluator.evaluate(command.request, handle: handle, &store, &context), handle, replicas)
     }
 }

@@ -1,4 +1,7 @@
 internal import MartletCommands
+internal import MartletInjection
+internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
@@ -7,27 +10,47 @@ extension Request {
     @inline(__always)
     mutating func classify(_ context: inout ShardContext) {
         if context.routing.regions.areSeveral { Coordination.adaptToRegions(&self, &context) }
-        if stableSinceNs != nil { return requireMajorityIfStrict(&context) }
         if let step = operation.transactionStep {
             kind = if case .begin = step.kind { .begin } else { .step }
-            return requireMajorityIfStrict(&context)
-        }
-        if operation.kind == .readModifyWrite, operation.readsReplicas,
+        } else if operation.kind == .readModifyWrite, operation.readsReplicas,
             context.isOrdered(key) || operation.alwaysLocks
         {
             kind = .stateDependent
-            requireMajorityIfStrict(&context)
         }
-        if operation.isTransaction { kind = .block }
+        if context.routing.mayHaveStrictKeys { requirePrimariesIfStrict(&context) }
     }
 
-    /// Commands that depend on a strict key must meet each other's locks, intents and writes.
+    /// No fallback node counts for a strict key, unless a read or a `SET` has lowered its quorum.
     @inline(never)
-    private mutating func requireMajorityIfStrict(_ context: inout ShardContext) {
-        guard context.routing.isStrict(key), key.database != .system || context.routing.isFollowing
-        else { return }
+    private mutating func requirePrimariesIfStrict(_ context: inout ShardContext) {
+        guard context.routing.isStrict(key) else { return }
         let primaries = context.routing.replicas(of: key).primaries
-        consistency.raise([.r, .pr, .w, .pw], toMajorityOf: primaries)
+        guard kind == .plain || kind == .streamedRead else {
+            return consistency.raise([.r, .pr, .w, .pw], toMajorityOf: primaries)
+        }
+        if injected(.strictReadsFallBack) { return }
+        guard operation.mayRunInBlock, !context.routing.isFollowing else { return }
+        if readsMajority(of: primaries) { consistency.raise([.pr], toMajorityOf: primaries) }
+        if writesMajority(of: primaries) { consistency.raise([.pw], toMajorityOf: primaries) }
+    }
+
+    private func readsMajority(of primaries: Int) -> Bool {
+        2 * consistency.bounded(by: primaries).r > primaries
+    }
+
+    /// Whether it is refused while a majority of its key's primaries is gone.
+    @inline(never)
+    func needsMajority(of replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool {
+        if injected(.runsWithoutMajority) { return false }
+        guard context.atomicity(of: key) != .available else { return false }
+        if stableSinceNs != nil || kind == .begin && claim?.mayWrite == false {
+            return readsMajority(of: replicas.primaries)
+        }
+        if case .eviction = origin { return false }
+        // A reinsertion that is refused loses its element.
+        return kind == .begin
+            || kind != .step && operation.kind == .readModifyWrite && operation.readsReplicas
+                && !operation.isReinsertion
     }
 }
 

@@ -86,9 +86,7 @@ extension AntiEntropy {
     /// two regions. An exchange that sends every difference both ways proves as much: both hold all
     /// that either held at its start.
     private func sendsAllDifferences(_ pair: ReplicaPair, _ routing: Routing) -> Bool {
-        if catchUp.contains(pair.partition), pair.hasDiffered {
-            return routing.featureLevel >= .regions
-        }
+        if catchUp.contains(pair.partition), pair.hasDiffered { return true }
         guard routing.regions.areSeveral else { return false }
         let isAwaited =
             routing.transfer(of: pair.partition) != nil || routing.comparingSince != nil
@@ -171,10 +169,6 @@ extension AntiEntropy {
             case .repaired:
                 if one.source == nil, context.routing.unverified.contains(one.partition) {
                     outbox.post(.verification(.repaired(by: one.peer, one.partition)), &context)
-                }
-                // Earlier levels have no complete exchange, and this one comes closest.
-                if context.routing.featureLevel < .regions, pairs.all[one.pair].insists {
-                    noteCaughtUp(with: one.pair, asOf: one.startNs, context.routing)
                 }
                 pairs.all[one.pair].noteTry()
                 if pairs.all[one.pair].suspectsTree {

@@ -38,9 +38,8 @@ struct CellFetches: MaintenanceJob {
         var repeatNs = UInt64.max
     }
 
-    /// Below feature level 4 the response may be the whole collection.
     private static let timeoutNs: UInt64 = 20_000_000_000
-    /// From that level on responses are short, so a request is repeated in case it was lost.
+    /// Responses are short, so a request is repeated in case it was lost.
     private static let firstRepeatNs: UInt64 = 1_000_000_000
     /// The sketch of fewer cells is too small to be worth a round trip.
     private static let sketchedAtOnceMax = 1024
@@ -106,9 +105,7 @@ struct CellFetches: MaintenanceJob {
         guard let query else { return finish(fetch, nil, &store, &context) }
         var fetch = fetch
         (fetch.query, fetch.sentNs) = (query, context.now.monotonicNs)
-        if context.routing.featureLevel >= .pagedCollections {
-            fetch.repeatNs = fetch.sentNs + Self.firstRepeatNs
-        }
+        fetch.repeatNs = fetch.sentNs + Self.firstRepeatNs
         let id = fetches.issue(
             fetch, to: [fetch.source.node], deadlineNs: fetch.sentNs + Self.timeoutNs)
         Self.request(fetch, id: id, after: hold, &context)

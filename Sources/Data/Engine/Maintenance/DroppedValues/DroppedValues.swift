@@ -46,9 +46,7 @@ struct DroppedValues: MaintenanceJob {
     private var loading: [UInt64: (search: Search, node: NodeNumber, copy: Object)] = [:]
 
     mutating func begin(_ value: DroppedValue, _ context: inout ShardContext) {
-        guard context.routing.featureLevel >= .droppedValues, known.insert(value).inserted else {
-            return
-        }
+        guard known.insert(value).inserted else { return }
         let search = Search(value: value)
         bytes += search.size
         ready.append(search)

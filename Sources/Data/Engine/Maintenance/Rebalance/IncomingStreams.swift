@@ -39,7 +39,7 @@ struct IncomingStreams: Sendable {
         /// The same; its keys follow those of `chunks`. Nothing is requested while there is one.
         var file: File?
         /// False once a file had something that this node would not store.
-        var acceptsFiles: Bool
+        var acceptsFiles = true
         /// The token of the worker's task.
         var ingest: UInt64?
         /// Of what is stored; nil before the first response.
@@ -147,8 +147,7 @@ struct IncomingStreams: Sendable {
             streams.append(
                 Stream(
                     partition: partition, batch: context.batches.open,
-                    next: context.settings.streamBytes > 0 ? start : nil, turn: partition.index,
-                    acceptsFiles: context.routing.featureLevel >= .fileStreaming))
+                    next: context.settings.streamBytes > 0 ? start : nil, turn: partition.index))
         }
         for index in streams.indices { request(index, &context) }
     }

@@ -1,6 +1,5 @@
 internal import MartletCausality
 internal import MartletEssentials
-public import MartletMembership
 public import MartletObjects
 internal import MartletPlacement
 public import MartletRecords
@@ -32,7 +31,7 @@ public struct BackupMerge {
 
     private let parts: [(records: any BackupRecords, pages: PageCache)]
     private let flushStamp: Timestamp
-    private let level: FeatureLevel
+
     private let verifiesPages: Bool
     private var cursors: [Cursor] = []
     /// The last part of which something could not be read. The caller takes it after each key.
@@ -41,9 +40,9 @@ public struct BackupMerge {
     /// - Parameter verifiesPages: whether to read each collection twice, so that another part
     ///   supplies a corrupt one. Otherwise the caller checks `Object.isCorrupt` after using it.
     public init(
-        _ records: [any BackupRecords], flushStamp: UInt64, level: FeatureLevel, verifiesPages: Bool
+        _ records: [any BackupRecords], flushStamp: UInt64, verifiesPages: Bool
     ) {
-        self.level = level
+
         parts = records.map {
             ($0, PageCache($0, sizeMax: max(1 << 20, Self.cacheSize / records.count)))
         }
@@ -145,7 +144,7 @@ public struct BackupMerge {
             if isHint, ObjectPatch.isPatch(record), let patch = try? ObjectPatch(decoding: record) {
                 patches.append((part, patch))
             } else if let object = object(record, named: name, in: part) {
-                merge(object, into: &merged)
+                _ = merged.merge(object)
                 if object.isCorrupt { failedPart = part } else { last = record }
             } else {
                 failedPart = part
@@ -155,7 +154,7 @@ public struct BackupMerge {
             $0.patch.head.context.eventCount < $1.patch.head.context.eventCount
         }) {
             if let object = patch.completed(with: merged)?.object ?? patch.detached(onto: merged) {
-                merge(object, into: &merged)
+                _ = merged.merge(object)
             } else {
                 failedPart = part
             }
@@ -165,10 +164,6 @@ public struct BackupMerge {
             merged.dropEntries(upTo: flushStamp)
         }
         return merged.isUnknown ? nil : merged
-    }
-
-    private func merge(_ object: Object, into merged: inout Object) {
-        _ = level >= .lives ? merged.merge(object) : merged.mergeAtLevel4(object, nowMs: nil)
     }
 
     private func object(_ record: [UInt8], named name: [UInt8], in part: Int) -> Object? {

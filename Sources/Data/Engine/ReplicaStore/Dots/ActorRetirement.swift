@@ -44,7 +44,7 @@ struct ActorRetirement: Sendable {
         for mutation: Mutation, on entry: inout CacheEntry, isLocked: Bool,
         _ context: inout ShardContext
     ) -> WriteRules {
-        guard context.routing.featureLevel >= .lives else { return .level4 }
+
         // A plain `SET` of a string leaves nothing.
         if case .assign(_, _, ifAbsent: false) = mutation, !entry.object.needsCollections {
             return .level5(mayRace: false)

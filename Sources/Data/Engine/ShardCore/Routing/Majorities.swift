@@ -29,7 +29,7 @@ extension ReplicaSet {
 
 extension ShardContext {
     /// Whether this node coordinates the key by majorities, if its mode asks for that. Otherwise
-    /// its rounds have an arbiter, and its writes are stored before they are sent.
+    /// it locks alone, and its writes are stored before they are sent.
     @inline(__always)
     func usesMajorities(_ replicas: ReplicaSet) -> Bool {
         replicas.canLock && hasMajority(replicas)
@@ -38,7 +38,7 @@ extension ShardContext {
     /// The same for whichever primary coordinates.
     @inline(__always)
     func hasMajority(_ replicas: ReplicaSet) -> Bool {
-        guard routing.featureLevel >= .proposals else { return false }
+
         if injected(.fallsBackWhenSlow), routing.hasStalledPrimary(of: replicas) { return false }
         return !routing.hasUnreachable || !routing.isMajorityGone(replicas)
     }

@@ -12,7 +12,8 @@ struct Routing: Sendable {
     let node: NodeNumber
     private(set) var epoch: UInt64
     private(set) var flushStamp: Timestamp
-    private(set) var featureLevel: FeatureLevel
+    /// Of the keys whose keyspace sets none.
+    private(set) var atomicity: Keyspace.Atomicity
     private(set) var keyspaces: Keyspaces
     private(set) var linearizable: Linearizable
     private(set) var regions: RegionMap
@@ -56,7 +57,7 @@ struct Routing: Sendable {
         self.node = node
         epoch = topology.epoch
         flushStamp = Timestamp(rawValue: topology.flushStamp)
-        featureLevel = topology.featureLevel
+        atomicity = topology.atomicity
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
         isFollowing = topology.isFollowing
@@ -206,7 +207,7 @@ struct Routing: Sendable {
         sets = Array(repeating: nil, count: fences.count)
         epoch = topology.epoch
         flushStamp = stamp
-        featureLevel = topology.featureLevel
+        atomicity = topology.atomicity
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
         isFollowing = topology.isFollowing

@@ -27,14 +27,12 @@ final class Upgrades: Workload {
     private var machinesKnown: Int
     private(set) var made = Tally()
     private var cluster: Cluster { scene.cluster }
-    /// The highest level of the release that is being replaced, at which the cluster starts.
-    private var old: FeatureLevel { cluster.options.featureLevel }
 
     /// The builds that the nodes of a run start with; nil for a run without upgrades.
-    static func firstBuilds(of seed: UInt64, nodes: Int, old: FeatureLevel) -> [FeatureLevel]? {
+    static func firstBuilds(of seed: UInt64, nodes: Int) -> [FeatureLevel]? {
         guard seed.isMultiple(of: seedOneIn) else { return nil }
         var random = SeededRandom(seed: seed &* 13)
-        return (0..<nodes).map { _ in random.oneIn(3) ? .highest : old }
+        return (0..<nodes).map { _ in random.oneIn(3) ? .highest : .lowest }
     }
 
     init?(_ scene: Scene) {
@@ -47,7 +45,7 @@ final class Upgrades: Workload {
 
     func step(makesFaults: Bool) {
         for machine in cluster.nodes.dropFirst(machinesKnown) where random.oneIn(2) {
-            install(old, on: machine)
+            install(.lowest, on: machine)
         }
         machinesKnown = cluster.nodes.count
         guard random.oneIn(Self.actionOneIn),
@@ -56,7 +54,7 @@ final class Upgrades: Workload {
         if machine.highestLevel < .highest {
             install(.highest, on: machine)
         } else if random.oneIn(downgradeOneIn) {
-            install(old, on: machine)
+            install(.lowest, on: machine)
         } else if machine.isRunning {
             finalize(at: machine)
         }
@@ -73,7 +71,7 @@ final class Upgrades: Workload {
     func finish() {
         for _ in 0..<Self.finalizingMsMax / Self.askAgainMs {
             let lagging = cluster.members.first {
-                $0.process?.control.topology?.featureLevel == old
+                $0.process?.control.topology?.featureLevel == .lowest
             }
             guard let lagging else { return }
             finalize(at: lagging)

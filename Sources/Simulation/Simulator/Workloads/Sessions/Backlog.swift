@@ -108,7 +108,7 @@ extension GroupChecker {
                 during: call.startNs...(call.end?.ns ?? .max))
             return 2 * gone >= scene.health.replicasMin
         }
-        return hasLackedMajority ? .majorityGone : nil
+        return hasLackedMajority ? .sloppyQuorum : nil
     }
 
     private func lossOfCopy(since call: Call, in group: KeyGroup) -> Excuse? {

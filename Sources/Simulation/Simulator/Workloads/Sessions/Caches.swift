@@ -59,7 +59,7 @@ final class Caches: Routine {
     func create(_ random: inout SeededRandom) -> Bool {
         guard !pending.isEmpty else { return true }
         let topologies = cluster.shards.map(\.topology)
-        guard topologies.allSatisfy({ $0.featureLevel >= .sizeBounds }),
+        guard
             topologies.allSatisfy({ $0.linearizable.change == nil }),
             let node = cluster.members.filter(\.isRunning).randomElement(using: &random)
         else { return false }

@@ -37,6 +37,8 @@ final class Call {
     var wasDelivered = false
     /// The node that its client was connected to.
     var node = 1
+    /// The calls that were sent before it in one pipeline.
+    var predecessors: [Call] = []
     /// Its number in the `History`, if it is there.
     var number: UInt64?
     /// Whether it is one of the reads after the recovery.
@@ -59,6 +61,12 @@ final class Call {
             && (commands[0][0] != "DEL" || commands[0].count == 2)
     }
 
+    /// Whether it is a plain `GET` or `SET`, which keep their sloppy quorums.
+    var ignoresValue: Bool {
+        form == .plain && ["GET", "SET"].contains(commands[0][0])
+            && !["NX", "XX", "GET"].contains(where: commands[0].dropFirst().contains)
+    }
+
     /// Whether it writes the key whatever it finds.
     func alwaysWrites(_ key: String) -> Bool {
         commands.contains {
@@ -73,6 +81,9 @@ final class Call {
         guard case .array(let parts) = reply, parts.count == commands.count else { return nil }
         return parts
     }
+
+    /// Whether its reply is an array, as that of a block which has run.
+    var hasParts: Bool { if case .array = end?.reply { true } else { false } }
 
     /// Whether the models know its commands. Jobs and queries have checks of their own.
     var isModeled: Bool { !["DUMP", "FT.SEARCH", Queries.command].contains(commands[0][0]) }

@@ -79,11 +79,11 @@ final class ClusterBackups {
 
     private func restore(_ disks: [Disk], as empty: Restored) {
         let flushStamp = disks.compactMap { $0.facts.topology?.flushStamp }.max() ?? 0
-        let level = disks.compactMap { $0.facts.topology?.featureLevel }.max() ?? .initial
+
         var (backup, merge) = (
             empty,
             BackupMerge(
-                disks.map(Part.init), flushStamp: flushStamp, level: level, verifiesPages: true)
+                disks.map(Part.init), flushStamp: flushStamp, verifiesPages: true)
         )
         while let (key, object) = merge.next(
             where: { $0.database == KeyGroup.database }, maySkip: { _ in false })

@@ -26,12 +26,14 @@ enum Feature: String, CaseIterable {
     case backlogs
     /// Increments of one key.
     case counters
+    /// Clients race for keys that are absent.
+    case claims
     /// Queries of an index beside writes to its hashes or documents.
     case searches
 
     /// These take little time and few keys, so the full mix adds them to the workloads it draws.
     static let extras: [Feature] = [.fieldTTLs, .channels, .backlogs]
-    static let mains = allCases.filter { !(extras + [.counters, .searches]).contains($0) }
+    static let mains = allCases.filter { !(extras + [.counters, .claims, .searches]).contains($0) }
 
     /// Commands between semicolons, after the name of a `Call.Form` unless it is plain.
     ///
@@ -96,6 +98,7 @@ enum Feature: String, CaseIterable {
                 "MGET A B C", "multi GET A; GET B; GET C", "GET A", "GET A",
             ]
         case .counters: ["INCR X", "INCR X", "INCR X", "GET X"]
+        case .claims: ["SET X # NX", "SET X # NX", "SET A # NX", "GET X"]
         case .locks: ["SET X # PX T NX", "GET X", "FENCE X", "FENCE X"]
         // Each of these is a `Routine`.
         case .leases, .waiters, .jobs, .caches, .fieldTTLs, .channels, .backlogs, .searches: []
@@ -105,7 +108,7 @@ enum Feature: String, CaseIterable {
     /// Reads everything that a key holds.
     func read(_ key: String) -> [String] {
         switch self {
-        case .strings, .bank, .registers, .transfers, .locks, .jobs, .channels, .counters:
+        case .strings, .bank, .registers, .transfers, .locks, .jobs, .channels, .counters, .claims:
             ["GET", key]
         case .queues, .leases, .waiters, .backlogs: ["LRANGE", key, "0", "-1"]
         case .sets, .pairs: ["SMEMBERS", key]

@@ -53,8 +53,22 @@ extension GroupChecker {
                 .init(startNs: call.ticks.start, endNs: nil) { $0.reinserting(after: call) })
         }
         let evictable = group.evictableKeys
-        let verdict = Linearizability(operations).check(from: RedisModel()) { model in
-            evictable.compactMap(model.evicting)
+        func search() -> Linearizability<RedisModel>.Verdict {
+            Linearizability(operations).check(from: RedisModel()) {
+                evictable.compactMap($0.evicting)
+            }
+        }
+        let verdict = search()
+        if verdict == .linearizable, plan.spec.isOrderStrict, group.mode != .available {
+            for (index, call) in calls.enumerated() where operations[index].isAcknowledged {
+                operations[index].predecessors = call.predecessors.compactMap { earlier in
+                    calls.firstIndex { $0 === earlier }
+                }.filter { operations[$0].isAcknowledged }
+            }
+            if case .impossible(let index) = search() {
+                scene.fail(
+                    .strictlySerializable, "a pipeline is reordered near \(calls[index].text)")
+            }
         }
         switch verdict {
         case .linearizable:

@@ -144,8 +144,11 @@ struct GroupChecker {
             cases.add(Rule.nothingLost.rawValue)
             if !found.contains(token) { missing.append(push) }
         }
+        // A worker that stays connected must get the job that it has taken.
+        let mustDeliver = plan.spec.isOrderStrict && group.mode != .available
         let unknown = group.calls.count {
             $0.isUnknown && $0.token == nil && !RedisModel.onlyReads($0)
+                && !(mustDeliver && $0.end != nil && $0.commands[0][0] == "BLPOP")
         }
         excuse(.nothingLost, .unknownOutcome, count: min(missing.count, unknown))
         if missing.count > unknown { scene.fail(.nothingLost, "\(missing[0].text) is lost") }

@@ -19,7 +19,8 @@ struct GroupExcuses {
         let timeNs: ClosedRange<UInt64>
         /// Of the nodes that it can have used.
         var outages: [Outages.Part] = []
-        var lacksMajority = false
+        /// Whether it may have gone on without a majority.
+        var isSloppy = false
 
         func races(with other: Exposure) -> Bool {
             call !== other.call && keys.contains(where: other.keys.contains)
@@ -42,9 +43,6 @@ struct GroupExcuses {
     private let lastNs: UInt64
     /// The fewest replicas that its keys have had meanwhile.
     private var replicasMin = 0
-    /// Whether every node has run at feature level 5 meanwhile.
-    private var hasProposals = false
-    private var usesMajorities: Bool { group.mode == .ordered && hasProposals }
     /// Of the calls that may have run, ascending by their start.
     private var exposures: [Exposure] = []
     /// By key: from when on its value may be a merge that no order of the calls explains.
@@ -68,7 +66,7 @@ struct GroupExcuses {
             let all = topologies.flatMap { $0.replicas(of: key).holders }
             return nodes.filter { all.contains(cluster[$0].number) }
         }
-        hasProposals = topologies.allSatisfy { $0.featureLevel >= .proposals }
+
         let counts = topologies.map { min($0.n, $0.placement.replicaCount) }
         replicasMin = cluster.options.regions == nil ? counts.min() ?? 1 : scene.health.replicasMin
         exposures = group.calls.filter { !$0.isNotDone && $0.isModeled }.map {
@@ -88,12 +86,37 @@ struct GroupExcuses {
         exposure.outages = scene.cluster.outages.parts(during: timeNs, among: used).filter {
             if case .retired = $0 { group.feature != .registers } else { true }
         }
-        exposure.lacksMajority = keys.contains { key in
-            let numbers = Set(holders[key].map { scene.cluster[$0].number })
-            return 2 * scene.cluster.absences.mostGone(of: numbers, by: used, during: timeNs)
-                >= replicasMin
-        }
+        exposure.isSloppy =
+            keys.contains { key in
+                guard mayBeSloppy(exposure, on: key) else { return false }
+                let numbers = Set(holders[key].map { scene.cluster[$0].number })
+                // A sound replica coordinates its own clients' calls, so no other opinion counts.
+                let isLocal =
+                    isStrictlyOrdered && holders[key].count == replicasMin
+                    && holders[key].contains(call.node)
+                    && !exposure.outages.contains { $0.nodes == [call.node] }
+                return 2
+                    * scene.cluster.absences.mostGone(
+                        of: numbers, by: isLocal ? [call.node] : used, during: timeNs)
+                    >= replicasMin
+            }
         return exposure
+    }
+
+    /// Whether the manual lets the call go on while the key's majority is gone.
+    private func mayBeSloppy(_ one: Exposure, on key: Int) -> Bool {
+        guard group.mode == .ordered else { return true }
+        switch plan.atomicity {
+        case .strict: return false
+        case .majority: return one.call.ignoresValue
+        case .available:
+            // Replicas that have its intents may abort it, so it needs its decision. With replies,
+            // it may have started over.
+            if one.call.hasParts { return true }
+            return !plan.spec.isOrderStrict
+                || scene.intents[one.call.node]?.contains(
+                    keys[key], from: one.timeNs.lowerBound, to: one.timeNs.upperBound) != true
+        }
     }
 
     // MARK: Order
@@ -173,7 +196,7 @@ struct GroupExcuses {
         guard let excuse = ownExcuse(of: one) else { return nil }
         let racers = rivals(of: one) + [one]
         let suspects = group.mode == .available ? racers : [one]
-        guard hasProposals, !suspects.contains(where: breaksOrderWithoutFork) else {
+        guard !suspects.contains(where: breaksOrderWithoutFork) else {
             return (one.call.startNs, excuse)
         }
         let startNs = racers.map(\.call.startNs).min() ?? 0
@@ -185,7 +208,7 @@ struct GroupExcuses {
     /// the keys that it has only read were unlocked.
     private func breaksOrderWithoutFork(_ one: Exposure) -> Bool {
         guard !usesFallbacks(one) else { return true }
-        let isAtomic = usesMajorities && (!one.lacksMajority || plan.workloads?.isStrict == true)
+        let isAtomic = group.mode == .ordered && !one.isSloppy
         guard isAtomic, !isBulk(one) else { return !one.call.isOneStep }
         guard one.keys.count > 1, one.call.isUnknown else { return false }
         return tearing(of: one) != nil
@@ -202,17 +225,16 @@ struct GroupExcuses {
     private func ownExcuse(of one: Exposure) -> Excuse? {
         guard group.mode != .linearizable else { return nil }
         if isBulk(one) { return .bulk }
-        if one.lacksMajority { return .majorityGone }
+        if one.isSloppy { return .sloppyQuorum }
+        if isStrictlyOrdered { return nil }
         // A write that has reached a minority can be merged at any later time.
         if one.writes, one.call.isUnknown, !one.outages.isEmpty || group.hasShortTimeouts {
             return .unknownOutcome
         }
-        let rivals = rivals(of: one)
-        guard !rivals.isEmpty else { return nil }
-        guard group.mode == .ordered else { return .availableMode }
-        let isDisturbed = (rivals + [one]).contains { !$0.outages.isEmpty }
-        return isDisturbed && !usesMajorities && plan.spec.excusesRaces ? .orderedUnderFaults : nil
+        return group.mode == .available && !rivals(of: one).isEmpty ? .availableMode : nil
     }
+
+    private var isStrictlyOrdered: Bool { group.mode == .ordered && plan.spec.isOrderStrict }
 
     /// Whether the call has more keys than this run's bulk commands keep atomic.
     private func isBulk(_ one: Exposure) -> Bool {
@@ -246,8 +268,8 @@ struct GroupExcuses {
         }
         if lossNs(of: one.keys[0]) ?? .max <= endNs { return .copiesLost }
         guard group.mode != .linearizable else { return nil }
-        if exposures.contains(where: { $0.lacksMajority && $0.call.startNs <= endNs }) {
-            return .majorityGone
+        if exposures.contains(where: { $0.isSloppy && $0.writes && $0.call.startNs <= endNs }) {
+            return .sloppyQuorum
         }
         guard one.races(with: other) else { return nil }
         return ownExcuse(of: one) ?? ownExcuse(of: other)
@@ -270,7 +292,7 @@ struct GroupExcuses {
 
     /// Whether the call's mode promises it more than a merge.
     func promisesOrder(_ call: Call) -> Bool {
-        group.mode != .available && self[call]?.lacksMajority != true
+        group.mode != .available && self[call]?.isSloppy != true
     }
 
     // MARK: Atomicity
@@ -302,15 +324,16 @@ struct GroupExcuses {
         guard plan.steps > 0, plan.workloads?.isStrict != true || group.mode != .ordered else {
             return nil
         }
-        if one.lacksMajority { return .majorityGone }
+        if one.isSloppy { return .sloppyQuorum }
         let rivals = rivals(of: one)
-        if !usesMajorities, !rivals.isEmpty,
+        if group.mode == .available, !rivals.isEmpty,
             (rivals + [one]).contains(where: { !$0.outages.allSatisfy(\.isCrash) })
         {
-            return .orderedUnderFaults
+            return .availableMode
         }
-        guard one.writes, one.call.isUnknown, !one.outages.isEmpty else { return nil }
-        if plan.options.featureLevel < .intents { return .tornBeforeIntents }
+        guard !isStrictlyOrdered, one.writes, one.call.isUnknown, !one.outages.isEmpty else {
+            return nil
+        }
         let recoveryNs = one.call.startNs...one.timeNs.upperBound + Self.orphanNs
         let failed = Set(cluster.outages.parts(during: recoveryNs).flatMap(\.nodes))
         return 2 * failed.count >= replicasMin ? .tornByFaults : nil

@@ -71,6 +71,9 @@ final class KeyGroup {
 
     /// Whether clients should move on to another group.
     var isFull: Bool {
-        calls.count >= Self.callsMax || calls.count(where: \.isUnknown) >= Self.unknownMax
+        // Only the first claim of a key writes.
+        calls.count(where: { !$0.isNotDone }) >= (feature == .claims ? 6 : Self.callsMax)
+            || calls.count >= 10 * Self.callsMax
+            || calls.count(where: \.isUnknown) >= Self.unknownMax
     }
 }

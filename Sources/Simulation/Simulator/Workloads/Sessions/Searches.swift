@@ -59,7 +59,7 @@ final class Searches: Routine {
     func step(
         nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup
     ) {
-        guard cluster.epochs.newest?.featureLevel ?? .initial >= .documents else { return }
+
         if rounds.last.map(isOver) ?? true {
             rounds.append(Round(addGroup(&random), &random))
             proposedNs = nil
@@ -70,21 +70,14 @@ final class Searches: Routine {
             // Writers often meet on one key.
             var key = random.pick(round.group.keys)
             for writer in writers
-            where writer.connect(&random) && canCall(writer) && !random.oneIn(3) {
+            where writer.connect(&random) && writer.isReady && !random.oneIn(3) {
                 write(to: key, in: round, by: writer, &random)
                 if random.oneIn(4) { key = random.pick(round.group.keys) }
             }
         }
-        for reader in readers where reader.connect(&random) && canCall(reader) && random.oneIn(6) {
+        for reader in readers where reader.connect(&random) && reader.isReady && random.oneIn(6) {
             query(near: random.pick(round.group.keys), in: round, by: reader, &random)
         }
-    }
-
-    /// A node refuses the commands until it has learned of the finalization.
-    private func canCall(_ client: SessionClient) -> Bool {
-        guard client.isReady, let node = client.node else { return false }
-        let shards = cluster[node].process?.shards ?? []
-        return shards.allSatisfy { $0.topology.featureLevel >= .documents }
     }
 
     private func isOver(_ round: Round) -> Bool {
@@ -135,7 +128,7 @@ final class Searches: Routine {
         writer.make(write.call, in: round.group) {
             [unowned self, unowned round, seed = random.next()] in
             var random = SeededRandom(seed: seed)
-            guard let reader = readers.filter(canCall).randomElement(using: &random) else {
+            guard let reader = readers.filter(\.isReady).randomElement(using: &random) else {
                 return
             }
             query(near: key, in: round, by: reader, &random)
@@ -155,7 +148,7 @@ final class Searches: Routine {
         guard let round = rounds.last else { return true }
         if let last = round.queries.last?.call, last.isFinal, last.isAcknowledged { return true }
         define(round, &random)
-        guard readers[0].connect(&random), canCall(readers[0]) else { return false }
+        guard readers[0].connect(&random), readers[0].isReady else { return false }
         // A server's sweep finds the corrupt records that no client reads.
         cluster.sweepAll()
         query(near: random.pick(round.group.keys), in: round, by: readers[0], &random)

@@ -93,7 +93,11 @@ final class SessionClient {
     /// Sends several calls at once. All end with the last reply.
     func pipeline(_ calls: [Call], in group: KeyGroup) {
         group.calls += calls
-        for call in calls { (call.ticks.start, call.node) = (group.tick(), node ?? 1) }
+        for (index, call) in calls.enumerated() {
+            (call.ticks.start, call.node, call.predecessors) = (
+                group.tick(), node ?? 1, Array(calls[..<index])
+            )
+        }
         let parts = calls.map { call in
             call.form == .multi
                 ? [["MULTI"]] + call.commands + [["EXEC"]]

@@ -19,6 +19,9 @@ struct SessionPlan {
     var hasFastJobs = false
     /// Whether the ordered keys have `atomicity=strict`.
     var isStrict = false
+    var hasPipelines = true
+    /// A block may run key by key without a majority, which excuses its keys. A script never does.
+    var hasBlocks = true
     /// Whether a `ChangeConsumer` follows the keys, and whether its retention may be short.
     var followsChanges = false
     var mayTrimChanges = false
@@ -75,7 +78,8 @@ final class SessionWorkloads: Workload {
     /// Creates a keyspace for each mode other than the nodes' own.
     func setUp() {
         for mode in plan.modes where mode != cluster.options.mode || plan.isStrict {
-            let atomicity: Keyspace.Atomicity? = plan.isStrict && mode == .ordered ? .strict : nil
+            let atomicity: Keyspace.AtomicitySetting? =
+                plan.isStrict && mode == .ordered ? .strict : nil
             let prefix = Array(KeyGroup.prefix(of: mode).utf8)
             cluster.governance.propose(
                 .setKeyspace(prefix: prefix, Quorums(), mode: .mode(mode), atomicity: atomicity),
@@ -88,7 +92,7 @@ final class SessionWorkloads: Workload {
             if !isReady { scene.fail(.availability, "no keyspace becomes \(mode)") }
         }
         consumer?.setUp()
-        guard cluster.options.featureLevel >= .sizeBounds else { return }
+
         for case (_, let caches as Caches) in routines
         where !wait(until: { caches.create(&random) }) {
             scene.fail(.availability, "no cache is created")
@@ -128,7 +132,8 @@ final class SessionWorkloads: Workload {
 
     /// Some calls follow the last reply at once, while other replicas are still catching up.
     private func call(_ group: KeyGroup, by client: SessionClient, _ random: inout SeededRandom) {
-        if random.oneIn(6), case let calls = (0..<3).map({ _ in drawCall(in: group, &random) }),
+        if plan.hasPipelines, random.oneIn(6),
+            case let calls = (0..<3).map({ _ in drawCall(in: group, &random) }),
             calls.allSatisfy(\.mayBePipelined)
         {
             return client.pipeline(calls, in: group)
@@ -160,6 +165,7 @@ final class SessionWorkloads: Workload {
         group.requests =
             feature.requests
             + repeatElement(favorites, count: Int.random(in: 0...12, using: &random)).joined()
+        if !plan.hasBlocks { group.requests.removeAll { $0.hasPrefix("multi") } }
         groups.append(group)
         return group
     }

@@ -1,29 +1,30 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
 internal import MartletRecords
 internal import MartletReplication
 
-/// The locking rounds of `ordered` mode from feature level 5 on.
+/// The replicas that a round locks, and what runs under the locks of a majority.
 ///
-/// A round locks a majority, its coordinator included, one replica at a time and in one order, so
-/// that rounds cannot deadlock. Each grant shows the replica's copy. The locks only make
-/// coordinators take turns: a round may restart at any time, and never goes on without them.
+/// | The key                             | Its round locks                                    |
+/// |-------------------------------------|----------------------------------------------------|
+/// | is `ordered`                        | a majority                                         |
+/// | the same, and that majority is gone | the coordinator alone, if its atomicity allows it  |
+/// | is `available`                      | a majority that responds, or the coordinator alone |
 extension Coordination {
     /// How long a round on a global key keeps its place, behind rounds that each cross the WAN. No
     /// round waits longer for a lock.
     static let globalRoundMs: UInt32 = 10_000
 
-    /// Whether the key's rounds lock a majority, and its writes are proposals.
+    /// Whether the request's round must lock a majority, and its write must be a proposal.
     @inline(__always)
     func locksMajority(
         _ request: Request, _ replicas: ReplicaSet, _ context: borrowing ShardContext
     ) -> Bool {
-        guard context.usesMajorities(replicas),
-            // The commands of a slot transaction run under the locks that it keeps.
-            request.kind == .begin || replies.transactions.keptLocks(on: request.key) == nil
-        else { return false }
-        return context.isOrdered(request.key) || request.operation.alwaysLocks
+        context.usesMajorities(replicas)
+            && (context.isOrdered(request.key) || request.operation.alwaysLocks
+                || context.routing.isFollowing && request.kind == .begin)
     }
 
     /// Whether the round still has this replica's lock, and no transaction has the key here.
@@ -33,17 +34,30 @@ extension Coordination {
             && !participant.branches.contains(key)
     }
 
-    /// Chooses where a round locks; nil if no majority is left.
-    ///
+    /// Chooses where a round locks; nil if it needs a majority, and none is left.
+    mutating func planLocks(
+        for command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> RoundLocks? {
+        if locksMajority(command.request, replicas, context) {
+            return planMajority(for: command, replicas, asFitAs: .stalled, &context)
+        }
+        var wantsMajority = context.usesMajorities(replicas)
+        if injected(.locksAvailableKeysAlone) { wantsMajority = false }
+        let majority =
+            wantsMajority ? planMajority(for: command, replicas, asFitAs: .noSpace, &context) : nil
+        return majority ?? RoundLocks(aloneAmong: replicas, for: command, context.now)
+    }
+
     /// It takes the fittest replicas, and among those the first in the order of locking. So in a
     /// healthy cluster all rounds begin at the same replica, and wait there without holding a lock.
-    mutating func planMajority(
-        for command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
+    private mutating func planMajority(
+        for command: PendingCommand, _ replicas: ReplicaSet, asFitAs limit: Fitness,
+        _ context: inout ShardContext
     ) -> RoundLocks? {
         let request = command.request
         var (places, candidates) = (
             replicas.ownPlace,
-            context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(command.lock.avoided)
+            context.routing.peers(in: replicas, asFitAs: limit).subtracting(command.lock.avoided)
         )
         let isWanAvoidable =
             replicas.remote != nil && request.kind == .plain
@@ -75,8 +89,7 @@ extension Coordination {
         // A transaction then survives the loss of one lock, and every coordinator knows of it. And
         // a replica that has refused a read may go on refusing until it is asked for its lock.
         let locksAll =
-            request.kind == .begin || request.kind == .watch || request.operation.mayBeRedundant
-            || levelSwitch != nil
+            request.kind == .begin || request.operation.mayBeRedundant
             || command.lock.wasRefused && request.readQuorum(beyondMajorityOf: replicas) != nil
         if locksAll {
             places = places.union(
@@ -85,48 +98,15 @@ extension Coordination {
         return RoundLocks(ofMajorityAt: places, locksAll: locksAll, for: command, context.now)
     }
 
-    /// Requests the round's next lock, or all that remain: see `RoundLocks.isInOrder`.
-    mutating func requestNextLock(
-        of id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let next = reads.rounds.update(id) { round in
-            round.locks.takeDeferred(in: round.replicas, context.routing)
-        }
-        if let next, !next.isEmpty { requestLocks(at: next, of: id, &store, &context) }
-    }
-
-    /// A replica has granted its lock and shown its copy.
-    @inline(never)
-    mutating func continueMajority(
-        _ id: UInt64, after node: NodeNumber, _ store: inout ReplicaStore,
-        _ context: inout ShardContext
-    ) {
-        let isOwn = node == context.routing.node
-        let progress = reads.rounds.update(id) { round -> ReadQuorum.Effect? in
-            guard let place = round.replicas.holderPlace(of: node), round.locks.noteGrant(at: place)
-            else { return nil }
-            // The other replicas were asked about this copy as it was at the start.
-            if isOwn, case let own = store.withObject(round.handle, { $0.fingerprint }),
-                own != round.fingerprint
-            {
-                round.differing.append((place, own))
-            }
-            return round.locks.awaited.isEmpty ? round.resume() : ReadQuorum.Effect.none
-        }
-        guard let effect = progress ?? nil else { return }
-        requestNextLock(of: id, &store, &context)
-        continueRead(id, with: effect, &store, &context)
-    }
-
     /// Restarts a round that awaits the lock of a replica which has failed. Returns whether it has.
     ///
     /// - Parameter isUnfit: whether the next round must do without that replica.
     @inline(never)
-    mutating func restartMajority(
+    mutating func restartLocking(
         _ id: UInt64, failedAt node: NodeNumber, isUnfit: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        guard let round = reads.rounds[id], round.isAwaitingLocks, round.locks.isOfMajority,
+        guard let round = reads.rounds[id], round.isAwaitingLocks,
             let place = round.replicas.holderPlace(of: node), round.locks.awaited.contains(place)
         else { return false }
         if isUnfit { avoid(PlaceSet(place), on: round.queue) }
