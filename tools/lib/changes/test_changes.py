@@ -95,13 +95,8 @@ class Case(unittest.TestCase):
 
 class Stream(Case):
     def test_policies_options_and_permissions(self) -> None:
-        node = self.nodes.start(feature_level=3, flush="yes")
+        node = self.nodes.start(flush="yes")
         client = client_of(node)
-        self.assert_error("needs feature level 4", client, "DCHANGES", "$")
-        refusal = node.martletctl("keyspace", "set", "user:", "changes=24h", status=1)
-        self.assertIn("needs feature level 4", refusal)
-        self.assertIn("No keyspaces", node.martletctl("keyspace", "list"))
-        node.martletctl("upgrade", "finalize")
         self.assert_error("change stream is off", client, "DCHANGES", "$")
         write(node, "user:", 3)
         self.assertEqual(node.metric("martlet_journal_entries_total"), 0)

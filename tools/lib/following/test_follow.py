@@ -427,13 +427,6 @@ class Following(Migrating):
         wait_for("a majority", lambda: node.call("DAPPLY", "f:1", "a", "b", 2, "INCR", "n"))
         self.assertEqual(node.call("GET", "n"), b"2")
 
-    def test_it_needs_the_feature_level(self) -> None:
-        node = self.cluster(feature_level=3)
-        self.assertIn("feature level 4", self.follow(self.redis().url).expect_exit(1))
-        for command in [["DFOLLOW", "START", "f"], ["DAPPLY", "f:1", "", "a"]]:
-            with self.assertRaisesRegex(ReplyError, "feature level 4"):
-                node.call(*command)
-
     def test_what_will_not_carry_over_stops_it(self) -> None:
         source, node = self.redis("--databases", 32), self.cluster(value_max="1mb")
         source.run("SET fine v; SETRANGE big 2000000 x; SELECT 20; SET far v")

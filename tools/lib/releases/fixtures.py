@@ -17,6 +17,8 @@ from . import features
 
 # The members dial the addresses in their directories, so these need a private network namespace.
 CLUSTER_PORTS = [(7379, 7380, 7381), (7389, 7390, 7391), (7399, 7400, 7401)]
+# A cluster below this level is migrated to it when its nodes start.
+LOWEST_LEVEL = 5
 EXPIRY_MS = 4_102_444_800_000
 VALUES = {
     "empty": b"", "binary": bytes(range(256)), "large": b"martlet " * 2000, "counter": b"12",
@@ -79,7 +81,7 @@ def check(fixture: Path, nodes: Nodes) -> None:
     _use(tokens, node)
     info = node.info()
     if kind == "directory":
-        expect("feature level of an old directory", node.feature_level(), _level(tokens))
+        wait_for("the migration", lambda: node.feature_level() == LOWEST_LEVEL)
         _finalize([node], tokens)
     else:
         expect("level of a new cluster", info["feature_level"], info["feature_level_supported"])
@@ -90,6 +92,7 @@ def _check_cluster(nodes: Nodes, tokens: dict[str, str]) -> None:
     for node in cluster:
         node.launch()
     wait_until_healthy(cluster)
+    wait_for("the migration", lambda: all(n.feature_level() == LOWEST_LEVEL for n in cluster))
     for node in cluster:
         _verify(node)
         _verify_features(tokens, node)
@@ -97,7 +100,7 @@ def _check_cluster(nodes: Nodes, tokens: dict[str, str]) -> None:
     cluster[2].stop()
     expect_text("refusal", cluster[0].martletctl("upgrade", "finalize", status=1), "node 3")
     levels = [member["directory_level"] for member in cluster[0].get("/v1/upgrade")["members"]]
-    expect("directories after a refusal", levels, [_level(tokens)] * 3)
+    expect("directories after a refusal", levels, [LOWEST_LEVEL] * 3)
     cluster[2].start()
     wait_until_healthy(cluster)
     _finalize(cluster, tokens)
@@ -113,6 +116,7 @@ def _finalize(cluster: list[Node], tokens: dict[str, str]) -> None:
     cluster[0].start()
     metrics = cluster[0].fetch("GET", "/metrics")
     expect_text("level after a restart", metrics, f"martlet_feature_level {highest}\n")
+    expect_text("the default atomicity", cluster[0].martletctl("status"), "atomicity=majority")
     _verify(cluster[0], has_siblings=False)
     _verify_features(tokens, cluster[0])
 

@@ -17,6 +17,11 @@ QUEUE = "jobs"
 TRANSFER = """
     local from, to = redis.call('get', KEYS[1]) or 0, redis.call('get', KEYS[2]) or 0
     redis.call('mset', KEYS[1], from - 7, KEYS[2], to + 7)"""
+AVAILABLE_PREFIX = "available:"
+TAKE_TICKET = """
+    local ticket = (redis.call('get', KEYS[1]) or 0) + 1
+    redis.call('set', KEYS[1], ticket)
+    return ticket"""
 
 
 class Client(threading.Thread):
@@ -108,20 +113,34 @@ class Worker(Client):
             self.popped.append(reply[1])
 
 
-class Load:
-    def __init__(
-        self, cluster: list[Node], clients_per_node: int, rate: int, shares_keys: bool = False
-    ) -> None:
-        """`rate` is the most requests per second of the clients that have keys of their own.
+class TicketTaker(Client):
+    """Draws numbers from an `available` key that all takers share, and sends blocks."""
 
-        `shares_keys` adds a teller and a worker at each node, which need feature level 3.
-        """
+    def __init__(self, node: Node, number: int, interval: float) -> None:
+        super().__init__(node, number, interval)
+        self.key = f"{AVAILABLE_PREFIX}0"
+        self.tickets: list[object] = []
+
+    def _request(self, connection: Connection) -> None:
+        if self.requests % 2:
+            self.tickets.append(connection.call("EVAL", TAKE_TICKET, "1", self.key))
+        else:
+            # Release 0.4.0 isolates such a block only from its own node's clients.
+            own = f"{self.key}:{self._number}"
+            connection.call("MULTI")
+            connection.call("SET", own, self.requests)
+            connection.call("GET", own)
+            expect("a block", connection.call("EXEC")[1], b"%d" % self.requests)
+
+
+class Load:
+    def __init__(self, cluster: list[Node], clients_per_node: int, rate: int) -> None:
+        """`rate` is the most requests per second of the clients that have keys of their own."""
         nodes = cluster * clients_per_node
         interval = len(nodes) / rate
         self.clients = [Client(node, i, interval) for i, node in enumerate(nodes)]
-        if shares_keys:
-            for kind in (Teller, Worker):
-                self.clients += [kind(node, i, interval) for i, node in enumerate(cluster)]
+        for kind in (Teller, Worker, TicketTaker):
+            self.clients += [kind(node, i, interval) for i, node in enumerate(cluster)]
         for client in self.clients:
             client.start()
 
@@ -143,6 +162,18 @@ class Load:
         finally:
             for client in clients:
                 client.lock.release()
+
+    def count_tickets(self, seconds: float) -> int:
+        """Checks that scripts on a new `available` key are isolated. All nodes must stay up."""
+        takers = [client for client in self.clients if isinstance(client, TicketTaker)]
+        key = f"{AVAILABLE_PREFIX}{self.requests}"
+        for taker in takers:
+            with taker.lock:
+                taker.key, taker.tickets = key, []
+        time.sleep(seconds)
+        tickets = collections.Counter(ticket for taker in takers for ticket in list(taker.tickets))
+        expect("repeated tickets", [each for each, count in tickets.items() if count > 1], [])
+        return len(tickets)
 
     def check(self) -> None:
         for client in self.clients:

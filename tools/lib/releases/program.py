@@ -14,6 +14,7 @@ from harness.checks import Failure
 from harness.nodes import Nodes
 
 from . import fixtures, surface
+from .migration import migrate
 from .rolling import Roll
 
 FIXTURES = Path(__file__).resolve().parent / "recorded"
@@ -40,7 +41,9 @@ def main(arguments: list[str]) -> int:
         elif options.command == "record":
             _record(options.release, options.binaries, folder, options.isolated)
         else:
-            with Nodes(folder, options.old) as nodes:
+            with Nodes(folder / "migration", options.old) as nodes:
+                migrate(nodes, options.binaries)
+            with Nodes(folder / "roll", options.old) as nodes:
                 Roll(nodes, options.binaries, options.rate, options.pause).run()
     except (Failure, OSError, subprocess.TimeoutExpired) as failure:
         print(f"tools/compat: {failure}\nThe nodes' logs are in {folder}", file=sys.stderr)

@@ -10,7 +10,7 @@ from harness.programs import run
 from harness.waiting import wait_for
 
 from . import features
-from .load import Load
+from .load import AVAILABLE_PREFIX, Load
 
 
 class Roll:
@@ -21,9 +21,10 @@ class Roll:
         self.nodes = nodes
         self.pause = pause
         self.cluster = nodes.cluster(3)
-        self.has_features = self.cluster[0].feature_level() >= features.LEVEL
-        self.payloads = features.fill(self.cluster) if self.has_features else {}
-        self.load = Load(self.cluster, clients_per_node=4, rate=rate, shares_keys=self.has_features)
+        self.cluster[0].martletctl("keyspace", "set", AVAILABLE_PREFIX, "mode=available")
+        self.payloads = features.fill(self.cluster)
+        self.tickets = 0
+        self.load = Load(self.cluster, clients_per_node=4, rate=rate)
 
     def run(self) -> None:
         first, second, third = self.cluster
@@ -58,19 +59,18 @@ class Roll:
         self.load.stop()
         keys = max(self.load.verify(node) for node in self.cluster)
         print(f"{self.load.requests} requests, none failed; all {keys} keys are as last written")
-        if self.has_features:
-            jobs = max(self.load.verify_queue(node) for node in self.cluster)
-            print(f"none of {jobs} jobs was lost or delivered twice, and every total was right")
+        jobs = max(self.load.verify_queue(node) for node in self.cluster)
+        print(f"none of {jobs} jobs was lost or delivered twice, and every total was right")
+        print(f"scripts on available keys drew {self.tickets} tickets, and none twice")
 
     def _done(self, step: str) -> None:
-        time.sleep(self.pause)
-        if self.has_features:
-            features.verify_scan(self.cluster)
-            for node in self.cluster:
-                features.verify_keys(node)
-                features.verify_cluster(node)
-                features.verify_code(node)
-                features.use(self.payloads, node)
+        self.tickets += self.load.count_tickets(self.pause)
+        features.verify_scan(self.cluster)
+        for node in self.cluster:
+            features.verify_keys(node)
+            features.verify_cluster(node)
+            features.verify_code(node)
+            features.use(self.payloads, node)
         self.load.check()
         print(f"{self.load.requests:8} requests: {step}", flush=True)
 
@@ -133,9 +133,8 @@ class Roll:
             run(importer, "import", "--node", imported.address, dump)
             for node in (restored, imported):
                 self.load.verify(node)
-                if self.has_features:
-                    features.verify_keys(node)
-                    self.load.verify_queue(node)
+                features.verify_keys(node)
+                self.load.verify_queue(node)
                 node.stop()
         self._done("the previous release reads the new one's backup and dump")
 
