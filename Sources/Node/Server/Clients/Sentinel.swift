@@ -139,7 +139,7 @@ final class Sentinel: Sendable {
     }
 
     /// Notes which master this node names, and publishes `+switch-master` if that has changed.
-    private func update(_ desk: ClientDesk, _ node: NodeServices) {
+    func update(_ desk: ClientDesk, _ node: NodeServices) {
         let preference = gossip.own.preference
         let master = SentinelMaster(desk, preference)
         // Some clients follow any sentinel's message, and would move to a node that is cut off.

@@ -30,6 +30,8 @@ extension Shard: ControlHost {
                     "zone": .text(member.zone),
                 ])
         }
+        // A node that has yet to name a master could not announce the next one.
+        if !change.found.isEmpty { services.sentinel.update(clients, services) }
         // One that has left is no member to be missed.
         for node in change.lost {
             guard let member = topology.member(node) else { continue }
