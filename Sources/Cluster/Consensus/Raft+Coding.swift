@@ -291,7 +291,7 @@ extension RaftSnapshot {
     }
 }
 
-extension Ballot {
+extension RaftBallot {
     public func encode() -> [UInt8] {
         var bytes = [isCertain ? version : unsureVersion]
         bytes.appendVarint(term)

@@ -121,7 +121,7 @@ extension Raft {
         guard let doubt, !electorate.voters.isEmpty, keepsPromises(doubt, nowNs) else { return }
         self.doubt = nil
         // In the greatest term that it was told it may have voted.
-        set(Ballot(term: term, vote: ballot.vote ?? node))
+        set(RaftBallot(term: term, vote: ballot.vote ?? node))
     }
 
     private func keepsPromises(_ doubt: LogVerification, _ nowNs: UInt64) -> Bool {

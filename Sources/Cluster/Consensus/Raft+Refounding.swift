@@ -46,7 +46,7 @@ extension Raft {
     /// hears of it.
     public mutating func refound(on snapshot: RaftSnapshot) -> RaftWrite {
         doubt = nil
-        return restart(Ballot(term: snapshot.position.term), on: snapshot)
+        return restart(RaftBallot(term: snapshot.position.term), on: snapshot)
     }
 
     /// Drops a log that is not the cluster's. The node continues like one that has lost its
@@ -58,7 +58,7 @@ extension Raft {
         return restart(ballot, on: RaftStored.empty.snapshot)
     }
 
-    private mutating func restart(_ ballot: Ballot, on snapshot: RaftSnapshot) -> RaftWrite {
+    private mutating func restart(_ ballot: RaftBallot, on snapshot: RaftSnapshot) -> RaftWrite {
         self.ballot = ballot
         log = RaftLog(snapshot, [])
         commitIndex = snapshot.position.index

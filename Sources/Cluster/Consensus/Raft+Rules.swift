@@ -16,7 +16,7 @@ extension Raft {
     }
 
     mutating func vote(for candidate: NodeNumber) {
-        set(Ballot(term: term, vote: candidate))
+        set(RaftBallot(term: term, vote: candidate))
         if injected(.forgetsVote) { write.ballot?.vote = nil }
     }
 

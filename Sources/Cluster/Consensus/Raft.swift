@@ -74,7 +74,7 @@ public struct Raft: Sendable {
     var random: SeededRandom
 
     // Durable.
-    var ballot: Ballot
+    var ballot: RaftBallot
     var log: RaftLog
 
     // Volatile.
@@ -284,7 +284,7 @@ public struct Raft: Sendable {
     mutating func become(
         _ newRole: Role, term newTerm: UInt64, leader newLeader: NodeNumber?, _ nowNs: UInt64
     ) {
-        if newTerm != term { set(Ballot(term: newTerm)) }
+        if newTerm != term { set(RaftBallot(term: newTerm)) }
         if isLeading { outgoing.append(.follow(term: term)) }
         isLeading = false
         if role == .leader { resetElection(nowNs) }
@@ -296,7 +296,7 @@ public struct Raft: Sendable {
         incoming = nil
     }
 
-    mutating func set(_ newBallot: Ballot) {
+    mutating func set(_ newBallot: RaftBallot) {
         invariant(newBallot.term >= ballot.term, "the term would go back")
         ballot = newBallot
         ballot.isCertain = isSure

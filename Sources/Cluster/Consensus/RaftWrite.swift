@@ -1,7 +1,7 @@
 public import MartletEssentials
 
 /// The latest term a node has seen, and whom it voted for in it.
-public struct Ballot: Hashable, Sendable {
+public struct RaftBallot: Hashable, Sendable {
     public var term: UInt64
     public var vote: NodeNumber?
     /// False while the node may have forgotten terms, votes and entries.
@@ -16,7 +16,7 @@ public struct Ballot: Hashable, Sendable {
 /// What one event changes in a node's durable state: carried out in the order of the fields, all of
 /// it or nothing.
 public struct RaftWrite: Hashable, Sendable {
-    public var ballot: Ballot?
+    public var ballot: RaftBallot?
     /// Entries with this index and later ones are removed.
     public var removedFrom: UInt64?
     /// Replaces the one before; entries that it covers are removed.
@@ -32,13 +32,13 @@ public struct RaftWrite: Hashable, Sendable {
 
 /// A node's durable state, as read at its start.
 public struct RaftStored: Hashable, Sendable {
-    public private(set) var ballot: Ballot
+    public private(set) var ballot: RaftBallot
     public private(set) var snapshot: RaftSnapshot
     public private(set) var entries: [RaftEntry]
 
     /// - Precondition: entries follow the snapshot and each other without a gap: see `init(ballot:
     ///   snapshot:found:)` for what comes from a disk.
-    public init(ballot: Ballot, snapshot: RaftSnapshot, entries: [RaftEntry] = []) {
+    public init(ballot: RaftBallot, snapshot: RaftSnapshot, entries: [RaftEntry] = []) {
         invariant(
             zip(entries, (snapshot.position.index + 1)...).allSatisfy { $0.index == $1 },
             "a log with a gap")
@@ -49,13 +49,13 @@ public struct RaftStored: Hashable, Sendable {
 
     /// A node that knows nothing yet, and waits until a leader tells it more.
     public static let empty = RaftStored(
-        ballot: Ballot(),
+        ballot: RaftBallot(),
         snapshot: RaftSnapshot(position: .start, electorate: .none, state: []))
 
     /// What was found on a disk. Throws where the log has a gap, or ends before the snapshot: a
     /// node that went on with that could elect a leader that lacks what was committed.
     public init(
-        ballot: Ballot, snapshot: RaftSnapshot, found: [RaftEntry]
+        ballot: RaftBallot, snapshot: RaftSnapshot, found: [RaftEntry]
     ) throws(DecodingError) {
         var last = snapshot.position
         for entry in found {

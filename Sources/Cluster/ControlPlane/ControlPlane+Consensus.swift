@@ -14,7 +14,7 @@ extension RaftStored {
     ///   topologies of one history must name the one node that made it.
     public init(agreedOn topology: Topology, voters: [NodeNumber]) {
         self.init(
-            ballot: Ballot(),
+            ballot: RaftBallot(),
             snapshot: RaftSnapshot(
                 position: LogPosition(index: topology.epoch, term: 0),
                 electorate: Electorate(voters: voters), state: topology.encoded))

@@ -253,9 +253,9 @@ import Testing
             #expect(try RaftMessage(from: &reader) == message)
             #expect(reader.isAtEnd)
         }
-        var ballot = Ballot(term: 9, vote: number(2))
+        var ballot = RaftBallot(term: 9, vote: number(2))
         ballot.isCertain = false
         var reader = ByteReader(ballot.encode())
-        #expect(try Ballot(from: &reader) == ballot)
+        #expect(try RaftBallot(from: &reader) == ballot)
     }
 }

@@ -25,7 +25,7 @@ import Testing
         #expect(cluster.network.isEmpty)
         cluster.finishWrite(2)
         #expect(cluster.network.count == 1)
-        #expect(cluster.nodes[2]?.stored.ballot == Ballot(term: 1, vote: number(1)))
+        #expect(cluster.nodes[2]?.stored.ballot == RaftBallot(term: 1, vote: number(1)))
     }
 
     @Test func `a vote is kept over a restart`() {
@@ -46,10 +46,10 @@ import Testing
             position: LogPosition(index: 4, term: 1), electorate: .none, state: [])
         let entry = RaftEntry(position: LogPosition(index: 6, term: 1), payload: .nothing)
         #expect(throws: DecodingError.self) {
-            try RaftStored(ballot: Ballot(term: 1), snapshot: snapshot, found: [entry])
+            try RaftStored(ballot: RaftBallot(term: 1), snapshot: snapshot, found: [entry])
         }
         #expect(throws: DecodingError.self) {
-            try RaftStored(ballot: Ballot(term: 0), snapshot: snapshot, found: [])
+            try RaftStored(ballot: RaftBallot(term: 0), snapshot: snapshot, found: [])
         }
     }
 

@@ -40,7 +40,7 @@ import Testing
         )
         #expect(Salvage.merge(.meta, NodeFactKey.epochCeiling, less, more) == more)
         #expect(Salvage.merge(.meta, NodeFactKey.epochCeiling, more, less) == more)
-        let ballots = [Ballot(term: 3), Ballot(term: 200)].map { $0.encode() }
+        let ballots = [RaftBallot(term: 3), RaftBallot(term: 200)].map { $0.encode() }
         #expect(Salvage.merge(.meta, NodeFactKey.raftBallot, ballots[0], ballots[1]) == ballots[1])
         #expect(Salvage.merge(.meta, NodeFactKey.raftBallot, ballots[1], ballots[0]) == ballots[1])
         #expect(Salvage.merge(.meta, NodeFactKey.raftEntry(4), nil, less) == nil)

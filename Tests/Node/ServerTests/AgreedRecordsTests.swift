@@ -27,16 +27,16 @@ import Testing
         let storage = MemoryStorage()
         let facts = NodeFacts(storage: storage)
         #expect(try facts.consensus() == nil)
-        var expected = RaftStored(ballot: Ballot(), snapshot: snapshot(3, term: 0))
+        var expected = RaftStored(ballot: RaftBallot(), snapshot: snapshot(3, term: 0))
         var write = RaftWrite()
         write.snapshot = expected.snapshot
         var writes = [write]
         write = RaftWrite()
-        write.ballot = Ballot(term: 1, vote: NodeNumber(rawValue: 1))
+        write.ballot = RaftBallot(term: 1, vote: NodeNumber(rawValue: 1))
         write.appended = (4...260).map { entry($0) }
         writes.append(write)
         write = RaftWrite()
-        write.ballot = Ballot(term: 2)
+        write.ballot = RaftBallot(term: 2)
         write.removedFrom = 200
         write.appended = [entry(200, term: 2), entry(201, term: 2)]
         writes.append(write)
@@ -59,7 +59,7 @@ import Testing
     @Test func `a missing entry is refused`() throws {
         let facts = NodeFacts(storage: MemoryStorage())
         var write = RaftWrite()
-        write.ballot = Ballot(term: 1)
+        write.ballot = RaftBallot(term: 1)
         write.snapshot = snapshot(3, term: 0)
         write.appended = [entry(4), entry(6)]
         try facts.store(write)

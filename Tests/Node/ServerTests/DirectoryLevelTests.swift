@@ -126,7 +126,7 @@ import Testing
     @Test func `an unknown snapshot in the directory is reported`() {
         let snapshot = RaftSnapshot(
             position: log.snapshot.position, electorate: log.snapshot.electorate, state: [99])
-        let stored = RaftStored(ballot: Ballot(), snapshot: snapshot)
+        let stored = RaftStored(ballot: RaftBallot(), snapshot: snapshot)
         let reason = divergence(in: effects(of: .ticked, .ticked, on: stored))
         #expect(reason.contains("start this node with the release that the other members run"))
     }

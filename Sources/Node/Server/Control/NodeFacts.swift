@@ -113,15 +113,15 @@ struct NodeFacts: Sendable {
         }
         do {
             return try RaftStored(
-                ballot: ballot ?? Ballot(), snapshot: snapshot, found: entries)
+                ballot: ballot ?? RaftBallot(), snapshot: snapshot, found: entries)
         } catch {
             throw Self.undecodable(NodeFactKey.raftEntry(0), error)
         }
     }
 
-    func ballot() throws(StorageError) -> Ballot? {
+    func ballot() throws(StorageError) -> RaftBallot? {
         try decode(NodeFactKey.raftBallot) { reader throws(DecodingError) in
-            try Ballot(from: &reader)
+            try RaftBallot(from: &reader)
         }
     }
 

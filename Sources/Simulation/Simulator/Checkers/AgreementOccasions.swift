@@ -31,7 +31,7 @@ struct AgreementOccasions {
 
     private var counts = [Int](repeating: 0, count: Kind.allCases.count)
     /// What nodes started with, in their present lives. Looked up and never iterated.
-    private var ballotsAtStart: [Int: Ballot] = [:]
+    private var ballotsAtStart: [Int: RaftBallot] = [:]
 
     /// All of them, also those that never came up.
     var tally: Tally {

@@ -82,7 +82,7 @@ struct RaftCluster {
         let snapshot = RaftSnapshot(
             position: LogPosition(index: 1, term: 0), electorate: electorate,
             state: Machine().state)
-        for node in all { add(node, RaftStored(ballot: Ballot(), snapshot: snapshot)) }
+        for node in all { add(node, RaftStored(ballot: RaftBallot(), snapshot: snapshot)) }
     }
 
     mutating func add(_ node: NodeNumber, _ stored: RaftStored) {

@@ -55,7 +55,7 @@ public enum Salvage {
             NodeFactKey.scriptFlush, NodeFactKey.functions:
             return own.lexicographicallyPrecedes(found) ? found : own
         case NodeFactKey.topology: return later(own, found, Topology.init(from:)) { $0.epoch }
-        case NodeFactKey.raftBallot: return later(own, found, Ballot.init(from:)) { $0.term }
+        case NodeFactKey.raftBallot: return later(own, found, RaftBallot.init(from:)) { $0.term }
         case NodeFactKey.raftSnapshot:
             return later(own, found, RaftSnapshot.init(from:)) { $0.position.index }
         // It begins with its timestamp.
