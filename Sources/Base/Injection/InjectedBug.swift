@@ -52,9 +52,11 @@ public enum InjectedBug: CaseIterable, Sendable {
     case acceptsUnseenCopy, acceptsBesideLocks, acceptsBesideOwnProposal
     case choosesByOneAcceptance, proposesWithoutOwnLock, proposesWithoutLocks
     case repeatsDoubtfulProposals, reusesDoubtfulDots, unverifiedReplicaAccepts
-    case fallsBackWhenSlow, keepsNoReceipts, ignoresFences
-    case trustsOneFence, trustsContestedReceipts, commitsWithoutLocks
-    case storesIntentsWithoutLocks, skipsLockConfirmation, readsPassMajorityLocks
+    case fallsBackWhenSlow, keepsNoReceipts, ignoresReleases
+    case proposesAfterReads
+    case mergesOnAcceptance, ignoresPromises, forgetsPromises, skipsAdoption, readsPassIntents
+    case directBesideIntent, retryRepliesAtOnce, forgetsAcceptances, keepsStaleGrants
+    case storesIntentsWithoutLocks, skipsLockConfirmation
     case bypassesSlowDecisions, locksDifferingCopy, acknowledgesMissingIntent
     case indexesMissMerges, indexesOutliveStreams, backfillsOverStores, queriesOneReplica
     case comparesOnlyMatches, keepsBestBeforeChecking, indexesIncrementsByValue, indexesLate

@@ -1,3 +1,4 @@
+public import MartletCausality
 internal import MartletEssentials
 internal import MartletObjects
 internal import MartletRESP
@@ -13,6 +14,8 @@ public enum EngineOperation: Sendable, Equatable {
     /// For `WATCH`: a number that changes with every write to the key.
     case version
     case idleTime
+    /// See `Settlement`.
+    case settle(Dot?)
     /// Deletes a key of a cache, if it still has this fingerprint; with nil, whatever it has.
     case evict(version: UInt64?)
     /// `FENCE`: the key's fencing token, if it has this value.

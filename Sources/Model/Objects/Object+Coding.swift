@@ -8,6 +8,7 @@ public import MartletEssentials
 //     u8       type: 1 string, 2 with collections, 3 an outline: with collections but without their
 //              cells (both version 5). The highest bit is set when an entry has a deadline (kind 1)
 //              or a hash field has a TTL entry
+//     …        versions (`Versions`), if the type has the bit 0x40; from feature level 6 on
 //     …        causal context (CausalContext+Coding)
 //     varint   number of entries
 //       u64    actor of the dot (little endian)     } per entry, ascending by dot
@@ -55,6 +56,8 @@ extension Object {
     private static let collectionType: UInt8 = 2
     private static let outlineType: UInt8 = 3
     private static let deadlineFlag: UInt8 = 0x80
+    private static let versionsFlag: UInt8 = 0x40
+    private static let typeMask = ~(deadlineFlag | versionsFlag)
     /// What expired shares add to their content kind.
     private static let shareExpired: UInt8 = 3
     private static let causalRegister: UInt8 = 7
@@ -90,13 +93,16 @@ extension Object {
     private func encoded(outlining generation: UInt64?, deltaCount: Int? = nil) -> [UInt8] {
         var bytes: [UInt8] = []
         let size = collections == nil ? payloadSize : generation == nil ? 64 + memorySize : 96
-        bytes.reserveCapacity(40 + 32 * entries.count + 18 * context.actorCount + size)
+        bytes.reserveCapacity(56 + 32 * entries.count + 18 * context.actorCount + size)
         let version = formatVersion
         bytes.append(version)
         let type =
             collections == nil
             ? Self.stringType : generation == nil ? Self.collectionType : Self.outlineType
-        bytes.append(type | (deadlineMsAny ? Self.deadlineFlag : 0))
+        bytes.append(
+            type | (deadlineMsAny ? Self.deadlineFlag : 0)
+                | (versions.isEmpty ? 0 : Self.versionsFlag))
+        versions.encode(into: &bytes)
         context.encode(into: &bytes)
         bytes.appendVarint(UInt64(entries.count))
         for index in entries.indices { Self.encode(entries[index], into: &bytes) }
@@ -138,11 +144,12 @@ extension Object {
         guard 1...Self.formatVersion ~= version else { throw .unknownVersion(version) }
         let type = try reader.readByte()
         let hasCollections = version > Self.formatVersionWithoutCollections
-        let isOutline = hasCollections && type & ~Self.deadlineFlag == Self.outlineType
+        let isOutline = hasCollections && type & Self.typeMask == Self.outlineType
         let expected = hasCollections ? Self.collectionType : Self.stringType
-        guard isOutline ? allowsOutline : type & ~Self.deadlineFlag == expected else {
+        guard isOutline ? allowsOutline : type & Self.typeMask == expected else {
             throw .invalid("object type")
         }
+        let versions = type & Self.versionsFlag == 0 ? Versions() : try Versions(from: &reader)
         let context = try CausalContext(from: &reader)
         let count = try reader.readCount()
         var entries = InlineFirst<Entry>()
@@ -155,6 +162,7 @@ extension Object {
         }
         let marks = version == 1 ? [] : try [CounterMark](from: &reader, within: context)
         self.init(context: context, entries: entries, covered: marks)
+        self.versions = versions
         if hasCollections {
             collections = try Collections(
                 from: &reader, of: bytes, within: context, isOutline: isOutline)
@@ -164,6 +172,26 @@ extension Object {
             throw .invalid("deadline flag")
         }
         if hasCollections, !isOutline { cacheLastLife() }
+    }
+
+    /// The same record or patch with other versions. Nothing else of it is decoded.
+    public static func restamp(_ record: [UInt8], _ change: (inout Versions) -> Void)
+        throws(DecodingError) -> [UInt8]
+    {
+        var reader = try ByteReader(checking: record, in: record.indices)
+        var bytes = [try reader.readByte()]
+        if bytes[0] == ObjectPatch.marker {
+            bytes.appendSized(try restamp(try reader.readSized(), change))
+        } else {
+            let type = try reader.readByte()
+            var versions = type & versionsFlag == 0 ? Versions() : try Versions(from: &reader)
+            change(&versions)
+            bytes.append(versions.isEmpty ? type & ~versionsFlag : type | versionsFlag)
+            versions.encode(into: &bytes)
+        }
+        bytes += record[reader.offset..<record.count - ByteReader.checksumSize]
+        bytes.appendChecksum()
+        return bytes
     }
 
     /// Whether the record may hold something that expires, told by two bytes: what a walk over all
@@ -179,13 +207,13 @@ extension Object {
 
     /// Whether the record is an outline, judging by two bytes.
     public static func isOutline(record: Span<UInt8>) -> Bool {
-        record.count > 1 && record[0] == formatVersion && record[1] & ~deadlineFlag == outlineType
+        record.count > 1 && record[0] == formatVersion && record[1] & typeMask == outlineType
     }
 
     /// Whether the record is a collection with its cells, judging by two bytes.
     public static func isWholeCollection(record: Span<UInt8>) -> Bool {
         record.count > 1 && record[0] == formatVersion
-            && record[1] & ~deadlineFlag == collectionType
+            && record[1] & typeMask == collectionType
     }
 
     /// The oldest that can say all that is here.

@@ -8,6 +8,16 @@ extension Object {
     /// This is commutative, associative and idempotent, and reads no clock: replicas that have seen
     /// the same events hold the same bytes, in whatever order they came.
     public mutating func merge(_ other: Object) -> Bool {
+        let before = exchange(&versions, with: other.versions)
+        let isChanged = mergeEvents(other)
+        guard before != other.versions else { return isChanged }
+        versions.merge(before)
+        return isChanged || versions != before
+    }
+
+    /// The merge of two objects with the same versions.
+    @inline(__always)
+    private mutating func mergeEvents(_ other: Object) -> Bool {
         guard hasFiniteTTL || other.hasFiniteTTL else { return join(other, resolvesSpans: true) }
         if collections == nil, other.collections == nil, isReplaced(by: other) {
             return exchange(&self, with: other) != other

@@ -19,6 +19,8 @@ public struct Object: Sendable, Equatable {
     public internal(set) var covered: [CounterMark]
     /// Nil unless the key has held a collection.
     var collections: Collections?
+    /// Empty unless a ballot has written the key.
+    public var versions = Versions()
 
     public init() {
         self.init(context: CausalContext(), entries: InlineFirst(), covered: [])
@@ -31,7 +33,7 @@ public struct Object: Sendable, Equatable {
     }
 
     /// Nothing was ever written here, as far as this replica knows.
-    public var isUnknown: Bool { context.isEmpty }
+    public var isUnknown: Bool { context.isEmpty && versions.isEmpty }
 
     /// The register that a client sees, or saw until its deadline, unless a later life hides it.
     var winner: Entry? { winnerIndex.map { entries[$0] } }
@@ -99,10 +101,12 @@ public struct Object: Sendable, Equatable {
     /// Contexts can be pruned, so equal contexts do not prove equal entries. It therefore covers
     /// all that two copies of one event can differ in: which parts are left, whether the payload
     /// was dropped, the timestamp, the lift and the span. The payload follows from the dot.
-    public var fingerprint: UInt64 { fingerprint(of: 7, seed: context.fingerprint) }
+    public var fingerprint: UInt64 {
+        fingerprint(of: 7, seed: context.fingerprint) ^ versions.fingerprint
+    }
 
-    /// The same without telling whether a payload was dropped at its deadline: each replica does so
-    /// in its own time, and nobody needs to hear of it.
+    /// The same without the versions, and without telling whether a payload was dropped at its
+    /// deadline: each replica does so in its own time, and nobody needs to hear of it.
     public var lastingFingerprint: UInt64 { fingerprint(of: 6, seed: context.fingerprint) }
 
     /// Of a live object: changes when a client writes it or a field expires, but not when expired

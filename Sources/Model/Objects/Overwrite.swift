@@ -99,7 +99,7 @@ public struct Overwrite: Sendable {
         else { return nil }
         var (object, collections) = (merged, Collections())
         collections.tables = tables.map { CellTable($0.type, typeEntries: $0.typeEntries) }
-        object.collections = collections
+        (object.collections, object.versions) = (collections, Versions())
         return object
     }
 

@@ -25,6 +25,7 @@ public import MartletPlacement
 //     key "stamp-mark" …    a bound of the timestamps that a shard has used (Engine, `StampMark`)
 //     key "log-" …          partition logs (Engine, `LogRecords`)
 //     key "txn-" …          prepared writes of transactions (Engine, `IntentRecord`)
+//     key "ballot-" …       promises and accepted proposals (Engine, `BallotRecords`)
 //     key "copy-" …         pages of unfinished copies of collections (Engine, `CopyMarker`)
 //     key "restored"        the topology of the cluster whose backup this directory began with
 //     key "gap" u16 (big endian)  present: the partition so named is unverified on this node

@@ -68,8 +68,7 @@ struct Options: Sendable, Equatable {
           --atomicity       only run transactions on strict keys under faults
           --regions         give every run two or three regions, and a WAN between them
           --long            make every run long: up to nine nodes, and many kinds of clients at once
-          --strict-order    check ordered keys like linearizable ones, the order of pipelines, and
-                            the delivery of jobs
+          --strict-order    also check the order of pipelined commands on different keys
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone; if a rule is broken, print its last events and the

@@ -28,6 +28,8 @@ private enum Kind {
     static let probe: UInt8 = 20
     static let forwardWithReceipt: UInt8 = 21
     static let batch: UInt8 = 22
+    static let chosen: UInt8 = 23
+    static let forwardWithTicket: UInt8 = 24
     static let wrote: UInt8 = 33
     static let same: UInt8 = 34
     static let differs: UInt8 = 35
@@ -38,8 +40,10 @@ private enum Kind {
     static let handedOver: UInt8 = 40
     static let hintsKept: UInt8 = 41
     static let treeTold: UInt8 = 42
-    static let found: UInt8 = 43
+    // 43 was a response of release 0.4.0.
     static let batchServed: UInt8 = 44
+    static let shown: UInt8 = 45
+    static let outbid: UInt8 = 46
     static let epochTold: UInt8 = 48
     static let control: UInt8 = 64
 }
@@ -95,7 +99,11 @@ extension PeerMessage {
             bytes.append(Kind.batchServed)
             bytes.appendVarint(id)
             bytes.appendSized(declined)
-        case .inquiry, .probe, .found: encodeRecovery(into: &bytes)
+        case .chosen(let key, let ballot):
+            bytes += [Kind.chosen, 0]
+            key.encode(into: &bytes)
+            ballot.encode(into: &bytes)
+        case .inquiry, .probe, .shown, .outbid: encodeRecovery(into: &bytes)
         case .cellsWanted(let id, let key, let query):
             bytes.append(Kind.cellsWanted)
             bytes.appendVarint(id)
@@ -112,10 +120,14 @@ extension PeerMessage {
             message.encode(into: &bytes)
         case .forward(let id, let consistency, let arguments):
             let windowMs = consistency.receiptWindowMs
-            bytes.append(windowMs == 0 ? Kind.forward : Kind.forwardWithReceipt)
+            bytes.append(
+                consistency.ticket != nil
+                    ? Kind.forwardWithTicket
+                    : windowMs == 0 ? Kind.forward : Kind.forwardWithReceipt)
             bytes.appendVarint(id)
             consistency.encode(into: &bytes)
             if windowMs != 0 { bytes.appendLittleEndian(windowMs) }
+            consistency.ticket?.encode(into: &bytes)
             Self.encode(arguments, into: &bytes)
         case .execute(let id, let arguments):
             bytes.append(Kind.execute)
@@ -180,21 +192,25 @@ extension PeerMessage {
         bytes.append(contentsOf: key.bytes)
     }
 
-    /// The messages about a silent peer.
+    /// The messages that only a failure or a collision causes.
     private func encodeRecovery(into bytes: inout [UInt8]) {
-        if case .inquiry(let id, let key, let inquiry) = self {
+        if case .inquiry(let id, let key) = self {
             bytes.append(Kind.inquiry)
             bytes.appendVarint(id)
             key.encode(into: &bytes)
-            inquiry.encode(into: &bytes)
+            bytes.appendEmptyInquiry()
         } else if case .probe(let id, let key) = self {
             bytes.append(Kind.probe)
             bytes.appendVarint(id)
             key.encode(into: &bytes)
-        } else if case .found(let id, let finding) = self {
-            bytes.append(Kind.found)
+        } else if case .shown(let id, let copy) = self {
+            bytes.append(Kind.shown)
             bytes.appendVarint(id)
-            finding.encode(into: &bytes)
+            copy.encode(into: &bytes)
+        } else if case .outbid(let id, let ballot) = self {
+            bytes.append(Kind.outbid)
+            bytes.appendVarint(id)
+            ballot.encode(into: &bytes)
         }
     }
 
@@ -241,8 +257,10 @@ extension PeerMessage {
             bytes.appendVarint(windowBytes)
             bytes.appendVarint(UInt64(refused.count))
             for refusal in refused { refusal.encode(into: &bytes) }
-        case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .forward, .execute,
-            .wait, .bound, .log, .intent, .propose, .inquiry, .probe, .found, .cellsWanted, .wrote,
+        case .write, .tree, .treeTold, .epochWanted, .check, .lock, .unlock, .chosen, .forward,
+            .execute,
+            .wait, .bound, .log, .intent, .propose, .inquiry, .probe, .shown, .outbid, .cellsWanted,
+            .wrote,
             .wroteBeside, .epochTold, .batch, .batchServed,
             .same, .differs, .forwarded, .executed, .refused, .control:
             break
@@ -317,21 +335,26 @@ extension PeerMessage {
         case Kind.batchServed:
             self = .batchServed(id: id, declined: try reader.readSized(max: KeyBatch.itemsMax))
         case Kind.inquiry:
-            self = .inquiry(id: id, key: try PeerKey(from: &reader), try Inquiry(from: &reader))
+            self = .inquiry(id: id, key: try PeerKey(from: &reader))
+            try reader.skipInquiry()
         case Kind.probe: self = .probe(id: id, key: try PeerKey(from: &reader))
-        case Kind.found: self = .found(id: id, try Finding(from: &reader))
+        case Kind.chosen where id == 0:
+            self = .chosen(try PeerKey(from: &reader), try Ballot(from: &reader))
+        case Kind.shown: self = .shown(id: id, try ShownCopy(from: &reader))
+        case Kind.outbid: self = .outbid(id: id, try Ballot(from: &reader))
         case Kind.cellsWanted:
             let key = try PeerKey(from: &reader)
             self = .cellsWanted(id: id, key: key, query: try reader.readSized())
         case Kind.log: self = .log(try LogMessage(kind: id, from: &reader))
         case Kind.bound: self = .bound(try BoundMessage(bound: id, from: &reader))
         case Kind.wait: self = .wait(try WaitMessage(waiter: id, from: &reader))
-        case Kind.forward, Kind.forwardWithReceipt:
+        case Kind.forward, Kind.forwardWithReceipt, Kind.forwardWithTicket:
             var consistency = try PeerConsistency(from: &reader)
             if kind == Kind.forwardWithReceipt {
                 consistency.receiptWindowMs = try reader.readLittleEndian()
                 guard consistency.receiptWindowMs != 0 else { throw .invalid("receipt window") }
             }
+            if kind == Kind.forwardWithTicket { consistency.ticket = try Ticket(from: &reader) }
             let arguments = try reader.readArguments()
             self = .forward(id: id, consistency: consistency, arguments: arguments)
         case Kind.execute: self = .execute(id: id, arguments: try reader.readArguments())

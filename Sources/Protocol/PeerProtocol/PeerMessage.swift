@@ -43,13 +43,15 @@ public enum PeerMessage: Sendable, Equatable {
     /// record, drop it. From feature level 4 on.
     indirect case intent(
         id: UInt64, key: PeerKey, TransactionID, record: [UInt8], wantsDurability: Bool)
-    /// Accept this write and answer `wrote`, or refuse it and store nothing. Acceptance releases
-    /// its lock. From feature level 5 on, as are the next three.
+    /// Accept this write and answer `wrote`; or store nothing, and answer `outbid` or `refused`.
+    /// Acceptance releases its lock.
     indirect case propose(id: UInt64, key: PeerKey, ProposedWrite)
+    /// Merge the intent with this ballot. It has no response. From feature level 6 on.
+    case chosen(PeerKey, Ballot)
     /// Answer `batchServed`.
     indirect case batch(id: UInt64, KeyBatch)
-    /// Answer `found`.
-    indirect case inquiry(id: UInt64, key: PeerKey, Inquiry)
+    /// Only release 0.4.0 sends it, about a forwarded write. It is refused.
+    case inquiry(id: UInt64, key: PeerKey)
     /// Answer `same` once the key is loaded and all writes so far are stored.
     case probe(id: UInt64, key: PeerKey)
     /// Send the cells of this collection that a replica with this `CellQuery` lacks; answer
@@ -62,7 +64,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// About a partition's log, in either direction. From feature level 3 on.
     indirect case log(LogMessage)
     /// Coordinate this command; answer `forwarded`.
-    case forward(id: UInt64, consistency: PeerConsistency, arguments: [[UInt8]])
+    indirect case forward(id: UInt64, consistency: PeerConsistency, arguments: [[UInt8]])
     /// Carry out this command, which asks about what the receiver holds; answer `executed`.
     case execute(id: UInt64, arguments: [[UInt8]])
     case wrote(id: UInt64, isDurable: Bool)
@@ -74,7 +76,10 @@ public enum PeerMessage: Sendable, Equatable {
     case hintsKept(id: UInt64, hints: [KeptHint])
     case treeTold(id: UInt64, TreeResponse)
     case epochTold(id: UInt64, epoch: UInt64)
-    indirect case found(id: UInt64, Finding)
+    /// In place of `same` or `differs`. From feature level 6 on, as is the next.
+    indirect case shown(id: UInt64, ShownCopy)
+    /// A proposal is refused, since the replica has promised this ballot.
+    case outbid(id: UInt64, Ballot)
     /// All keys of a batch are served, except those at these indexes.
     case batchServed(id: UInt64, declined: [UInt8])
     case same(id: UInt64)
@@ -93,11 +98,12 @@ public enum PeerMessage: Sendable, Equatable {
     public var answeredID: UInt64? {
         switch self {
         case .wrote(let id, _), .wroteBeside(let id, _, _, _), .same(let id), .differs(let id, _),
-            .forwarded(let id, _), .found(let id, _), .refused(let id, _),
+            .forwarded(let id, _), .shown(let id, _), .outbid(let id, _), .refused(let id, _),
             .handedOver(let id, _, _), .treeTold(let id, _), .batchServed(let id, _):
             id == 0 ? nil : id
         case .write, .hint, .handoff, .hintsWanted, .tree, .epochWanted, .check, .forward, .execute,
-            .lock, .unlock, .intent, .propose, .inquiry, .probe, .cellsWanted, .wait, .bound, .log,
+            .lock, .unlock, .chosen, .intent, .propose, .inquiry, .probe, .cellsWanted, .wait,
+            .bound, .log,
             .batch, .hintsKept, .epochTold, .executed, .control:
             nil
         }
@@ -111,13 +117,13 @@ public enum PeerMessage: Sendable, Equatable {
         switch self {
         case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _, _),
             .forward(let id, _, _), .hint(let id, _, _, _, _), .handoff(let id, _),
-            .tree(let id, _), .propose(let id, _, _), .inquiry(let id, _, _), .probe(let id, _),
+            .tree(let id, _), .propose(let id, _, _), .inquiry(let id, _), .probe(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _),
             .batch(let id, _):
             id == 0 ? nil : id
-        case .unlock, .wait, .bound, .log, .hintsWanted, .epochWanted, .execute, .wrote,
+        case .unlock, .chosen, .wait, .bound, .log, .hintsWanted, .epochWanted, .execute, .wrote,
             .wroteBeside, .handedOver, .hintsKept, .treeTold, .batchServed,
-            .epochTold, .same, .differs, .found, .forwarded, .executed, .refused, .control:
+            .epochTold, .same, .differs, .shown, .outbid, .forwarded, .executed, .refused, .control:
             nil
         }
     }
@@ -130,7 +136,8 @@ public enum PeerMessage: Sendable, Equatable {
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
         case .propose(_, _, let write): write.timeoutMs
-        case .unlock, .intent, .inquiry, .probe, .found, .cellsWanted, .wait, .bound, .log, .hint,
+        case .unlock, .chosen, .intent, .inquiry, .probe, .shown, .outbid, .cellsWanted, .wait,
+            .bound, .log, .hint,
             .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
             .batch, .batchServed,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
@@ -163,7 +170,8 @@ public enum PeerMessage: Sendable, Equatable {
         case .forward(let id, var consistency, let arguments):
             consistency.timeoutMs = left
             return .forward(id: id, consistency: consistency, arguments: arguments)
-        case .unlock, .intent, .inquiry, .probe, .found, .cellsWanted, .wait, .bound, .log, .hint,
+        case .unlock, .chosen, .intent, .inquiry, .probe, .shown, .outbid, .cellsWanted, .wait,
+            .bound, .log, .hint,
             .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
             .batch, .batchServed,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
@@ -196,9 +204,9 @@ public enum PeerMessage: Sendable, Equatable {
         case conflict = 11
         /// The replica already has a proposal's record, which it may not have accepted.
         case merged = 12
-        /// The client's node has withdrawn one of a proposal's commands, or may have.
+        /// The coordinator cannot tell whether a command with a ticket has run, so retry it.
         case fenced = 13
-        /// A forwarded command would run without a proposal, so send it without a receipt.
+        /// A forwarded command has not run, and can have no receipt: send it without a ticket.
         case noReceipt = 14
         /// A transaction that is still running or being recovered has the key.
         case busy = 15
@@ -263,9 +271,10 @@ public struct PeerConsistency: Sendable, Equatable {
     public var dw: UInt8
     /// What is left of the client's patience; 0: nothing.
     public var timeoutMs: UInt32
-    /// Unless 0, the command must run as a proposal with a `Receipt`, and was forwarded no earlier
-    /// than this long before `beginByNs`. From feature level 5 on.
+    /// Unless 0, the sender has release 0.4.0 and would inquire about the command. It is refused.
     public var receiptWindowMs: UInt32 = 0
+    /// Set if the command may write only by a proposal, which then records a receipt.
+    public var ticket: Ticket?
     /// Greater than that of every write handed over before on the connection: none is carried out
     /// twice. 0 for what only reads.
     public var sequence: UInt64 = 0

@@ -22,8 +22,8 @@ import Testing
     }
 
     /// Every replica has the keys in memory, and knows when they last changed.
-    private func stage() throws -> StagedCluster {
-        let stage = try StagedCluster()
+    private func stage(level: FeatureLevel = .highest) throws -> StagedCluster {
+        let stage = try StagedCluster(level: level)
         try stage.send(Self.set(0), at: 1)
         for _ in 0..<20 {
             stage.cluster.wait(ms: 100)
@@ -212,7 +212,8 @@ import Testing
 
     @Test(arguments: [InjectedBug?.none, .locksDifferingCopy])
     func `a key whose copies differ leaves its batch`(bug: InjectedBug?) throws {
-        let stage = try stage()
+        // With ballots, the replica would also refuse one that is below its version.
+        let stage = try stage(level: .fifth)
         stage.cluster.network.rules[.init(from: 2, to: 1)] = .lose
         try stage.send("SET k0 5", at: 2)
         stage.releaseAll()

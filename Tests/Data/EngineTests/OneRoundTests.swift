@@ -26,9 +26,9 @@ import Testing
     }
 
     @Test(arguments: [("SET k v", "GETDEL k"), ("RPUSH k a b", "LPOP k"), ("SADD k a b", "SPOP k")])
-    func `a command that takes data is locked`(write: String, take: String) throws {
+    func `a command that takes data needs no lock`(write: String, take: String) throws {
         #expect(try lockRounds([write]) == 0)
         stage.cluster.wait(ms: 10)
-        #expect(try lockRounds([take]) == 1)
+        #expect(try lockRounds([take]) == 0)
     }
 }

@@ -29,11 +29,7 @@ private enum CounterExamples {
         (.reusesDoubtfulDots, writeAfterAbandoning),
         (.fallsBackWhenSlow, stalledMajority),
         (.keepsNoReceipts, { try coordinatorIsCutOff(afterAcceptances: 2) }),
-        (.trustsOneFence, { try coordinatorIsCutOff(afterAcceptances: 1) }),
-        (.ignoresFences, { try coordinatorIsCutOff(afterAcceptances: 0) }),
-        (.trustsContestedReceipts, coordinatorMovesOn),
-        (.commitsWithoutLocks, { try delayedCommit(endsAllLocks: true) }),
-        (.readsPassMajorityLocks, { try delayedCommit(endsAllLocks: false) }),
+        (.proposesAfterReads, delayedCommit),
         (.storesIntentsWithoutLocks, updateAfterLostLocks),
         (.skipsLockConfirmation, readAfterLostLocks),
         (.bypassesSlowDecisions, slowDecision),
@@ -41,9 +37,10 @@ private enum CounterExamples {
 
     // MARK: One key
 
-    /// Node 3 has missed a value with a later timestamp, which node 1 has accepted.
+    /// Node 3 has missed a value with a later timestamp, which node 1 has accepted. Without ballots
+    /// only its context shows that.
     static func overwriteMissedValue(wipesWitness: Bool) throws -> Bool {
-        let stage = try StagedCluster()
+        let stage = try StagedCluster(level: wipesWitness ? .highest : .fifth)
         stage.cluster[2].hiddenSkewMs = 2000
         stage.cluster.network.rules[.init(from: 2, to: 3)] = .lose
         try stage.send("SET k first", at: 2)
@@ -75,7 +72,7 @@ private enum CounterExamples {
     }
 
     static func crossingSets() throws -> Bool {
-        let stage = try StagedCluster()
+        let stage = try StagedCluster(level: .fifth)
         stage.hold(from: [1, 2], to: stage.nodes)
         let sets = try [stage.send("SET k a", at: 1), stage.send("SET k b", at: 2)]
         stage.release(from: [1, 2], to: [1, 2])
@@ -86,7 +83,7 @@ private enum CounterExamples {
     }
 
     static func ownLeaseEnds() throws -> Bool {
-        let stage = try StagedCluster()
+        let stage = try StagedCluster(level: .fifth)
         try stage.send("RPUSH k 1 2", at: 1)
         stage.hold(from: [1], to: [2])
         let first = try stage.send("LPOP k", at: 1)
@@ -112,7 +109,7 @@ private enum CounterExamples {
     }
 
     static func splitVoteOfFive() throws -> Bool {
-        let stage = try StagedCluster(nodes: 5, n: 5)
+        let stage = try StagedCluster(nodes: 5, n: 5, level: .fifth)
         stage.hold(from: [1, 5], to: stage.nodes)
         let sets = try [stage.send("SET k a", at: 1), stage.send("SET k b", at: 5)]
         stage.release(from: [1], to: [2])
@@ -192,18 +189,26 @@ private enum CounterExamples {
 
     // MARK: Transactions
 
-    /// If the block has not seen the `SET`, a `GET` after that must see the block.
-    static func delayedCommit(endsAllLocks: Bool) throws -> Bool {
+    /// Only node 2 accepts the script's first proposal. Once `y` has changed and `x` was read, that
+    /// must not set `x` from the old `y`.
+    static func delayedCommit() throws -> Bool {
         let stage = try StagedCluster()
-        let (block, _) = try stage.sendUntilProposed("MULTI; INCR x; EXISTS y; EXEC", at: 1)
-        if !endsAllLocks { stage.restart(3) }
-        try stage.test.ask("SET y 1", at: 3)
-        let get = try stage.send("GET x", at: 3)
-        stage.cluster.wait(ms: endsAllLocks ? 1500 : 120)
+        try stage.send("MSET x 0 y 10", at: 1)
+        stage.cluster.wait(ms: 2000)
+        try stage.sendUntilProposed("[GET y, SET x $0+1]", at: 1)
+        stage.hold(from: [2], to: [1, 3])
+        stage.pass(from: [1], to: [2])
+        _ = stage.cluster.network.takeHeld(.init(from: 1, to: 3))
+        stage.cut(2, from: [1, 3])
+        for node in [1, 3] { stage.restart(node) }
+        stage.release(from: [1, 3], to: [1, 3])
+        try stage.test.ask("SET y 20", at: 3)
+        let before = try stage.ask("GET x", at: 3)
+        stage.heal(2, with: [1, 3])
         stage.releaseAll()
-        return try stage.reply(block) == "[1, 1]" || stage.reply(get) == "1"
+        stage.cluster.wait(ms: 5000)
+        return try before != "0" || stage.ask("GET x", at: 3) == "0"
     }
-
     /// Runs a script at node 1. While it sleeps, the others forget its locks and run `between`.
     private static func interrupt(_ script: String, by between: String) throws -> (
         stage: StagedCluster, values: [String]
@@ -257,7 +262,7 @@ private enum CounterExamples {
         #expect(try !injecting(bug, play))
     }
 
-    /// The coordinator hears nothing, so the write is fenced and done by another.
+    /// The coordinator hears nothing, so the write is retried through another.
     @Test func `replicas are equal after a coordinator has given up a forwarded write`() throws {
         let (stage, client, coordinator, others) = try CounterExamples.forwardIncrement()
         stage.hold(from: stage.nodes, to: [coordinator])
@@ -278,7 +283,7 @@ private enum CounterExamples {
             }
         }
         #expect(try !locks("INCR k") && !locks("INCR k") && !locks("RPUSH list a b"))
-        #expect(try locks("RPOP list"), "a pop")
+        #expect(try !locks("RPOP list"))
         #expect(try locks("SET k 0 NX"), "it seems to change nothing")
         #expect(try locks("INCR k", at: 2), "another coordinator has just written the key")
         stage.cluster.wait(ms: 1100)
@@ -352,8 +357,9 @@ private enum CounterExamples {
     }
 
     /// Node 2 is silent, and node 3 refuses the proposal for a write that only it has.
-    @Test func `a read that shares a proposal outlives its failure`() throws {
-        let stage = try StagedCluster()
+    @Test(arguments: [FeatureLevel.fifth, .sixth])
+    func `a read that shares a proposal outlives its failure`(level: FeatureLevel) throws {
+        let stage = try StagedCluster(level: level)
         for node in [1, 2] { stage.cluster.network.rules[.init(from: 3, to: node)] = .lose }
         try stage.send("CONSISTENCY W ONE; SET k 5", at: 3)
         let (client, _) = try stage.sendUntilProposed("INCR k; GET k", at: 1)
@@ -361,8 +367,8 @@ private enum CounterExamples {
         try stage.send("GET k", at: 1)
         stage.cluster.wait(ms: 1500)
         let replies = try stage.test.replies(client)
-        #expect(replies.first?.errorLine?.outcome == .unknown)
-        #expect(replies.last == .bulk("5"))
+        #expect(replies.first?.errorLine?.outcome == (level == .fifth ? .unknown : nil))
+        #expect(replies.last == .bulk(level == .fifth ? "5" : "6"))
     }
 
     @Test func `a read of one replica does not depend on a proposal`() throws {

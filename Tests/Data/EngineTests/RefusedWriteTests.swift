@@ -146,12 +146,24 @@ import Testing
     }
 
     @Test(arguments: modes, ["LPOP q", "LPOP q;"])
-    func `pops that keep timing out lose one element`(mode: ConsistencyMode, pop: String) throws {
+    func `pops that keep timing out lose at most one element`(mode: ConsistencyMode, pop: String)
+        throws
+    {
         let cluster = try makeCluster(mode)
-        loseOne(to: pop, slow: cluster.replicas(of: queue).suffix(2), cluster)
+        let slow = Array(cluster.replicas(of: queue).suffix(2))
+        guard mode != .available else { return loseOne(to: pop, slow: slow, cluster) }
+        for node in slow { cluster[node].isDiskHeld = true }
+        let request = cluster.submit(
+            ["LPOP", "q"].map { Array($0.utf8) }, at: cluster.replicas(of: queue)[0])
+        cluster.wait(ms: 5000)
+        #expect(cluster.clients[request].reply == nil)
+        for node in slow { cluster.releaseDisk(node) }
+        cluster.wait(ms: 5000)
+        #expect(cluster.clients[request].reply == .bulk("job0"))
+        #expect(ask("LPOP q", cluster) == .bulk("job1"))
     }
 
-    @Test func `so they do on a single node`() throws {
+    @Test func `on a single node they lose one`() throws {
         loseOne(to: "LPOP q", slow: [1], try makeCluster(nodes: 1))
     }
 

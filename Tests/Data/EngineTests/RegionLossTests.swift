@@ -48,8 +48,11 @@ import Testing
     /// Sends all at once, each on its own connection. Returns those whose last reply is no error.
     private func acknowledged(_ commands: [String], _ test: SessionCluster) throws -> [String] {
         let connections = try commands.map { try test.send($0) }
-        return try zip(commands, connections).filter { try test.replies($1).last?.isError != true }
-            .map(\.0)
+        // A pop that may have been accepted waits for its outcome.
+        test.cluster.wait(msMax: 30_000) { connections.allSatisfy { $0.openCount == 0 } }
+        return zip(commands, connections).filter {
+            $1.openCount == 0 && $1.answered.last?.reply.isError != true
+        }.map(\.0)
     }
 
     /// Among more than three replicas, a proposal stays in doubt if a cut loses an acceptance.
@@ -145,7 +148,11 @@ import Testing
             try #require(count < 3000)
             guard try test.ask("SET qg\(count) v") == .ok else { continue }
             let key = ObjectKey(Array("qg\(count)".utf8))
-            if !(4...6).contains(where: { cluster.known(key, by: $0)?.hasValue == true }) {
+            // An intent is merged if the other region is lost before its notice.
+            if !(4...6).contains(where: {
+                cluster.known(key, by: $0)?.hasValue == true
+                    || cluster[$0].disk.ballots?.accepted.contains { $0.key == key } == true
+            }) {
                 unsafeKeys.append("qg\(count)")
             }
         }

@@ -63,12 +63,10 @@ import Testing
     }
 
     /// The default atomicity is `available` at level 5, and `majority` in a new cluster.
-    @Test(arguments: [(FeatureLevel.fifth, 2), (.sixth, 0)])
-    func `only available atomicity commits without a decision`(level: FeatureLevel, commits: Int)
-        throws
-    {
+    @Test(arguments: [FeatureLevel.fifth, .sixth])
+    func `replicated intents are never committed without a decision`(level: FeatureLevel) throws {
         let result = try run(at: level, decisions: [TransactionStep.unavailable])
-        #expect(result.commits == commits && result.reply?.isError == (commits == 0))
+        #expect(result.commits == 0 && result.reply?.isError == (level == .sixth))
     }
 
     @Test(arguments: [(false, timeout), (true, timeout), (true, TransactionStep.unavailable)])

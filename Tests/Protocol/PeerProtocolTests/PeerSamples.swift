@@ -50,33 +50,39 @@ enum PeerSamples {
 
     private static let proposals: [PeerMessage] = {
         let node = NodeNumber(rawValue: 258)
-        let ticket = Ticket(origin: node, id: 300, sinceNs: .max)
-        let dot = ProposalDot(epochMs: 1 << 41, counter: 7)
+        var ticket = Ticket(origin: node, run: 7, number: 300, connection: 9, issuedMs: 1 << 41)
+        (ticket.releasedBelow, ticket.isRetry) = (290, true)
+        let ballot = Ballot(counter: 1 << 30, node: node)
         let claim = TransactionClaim(
             id: TransactionID(driver: node, run: 3, serial: 4), leaseMs: 5000, mayWrite: true,
             mayWait: true)
         let plain = ProposedWrite(record: [1, 2], timeoutMs: 1000, sequence: 300)
-        var (full, receipted) = (plain, consistency)
-        (full.lock, full.receipts) = (1 << 40, [Receipt(ticket: ticket, reply: [43])])
+        var (full, receipted, ticketed) = (plain, consistency, consistency)
+        (full.lock, ticketed.ticket) = (1 << 40, ticket)
+        full.terms = .init(ballot: ballot, scope: 2, base: .zero, isDirect: true)
         (full.wantsDurability, full.usesReserve, full.needsLock, full.isResent) = (
             true, true, true, true
         )
         (full.keepsLock, receipted.receiptWindowMs) = (true, 750)
-        let findings: [Finding] = [.fenced, .accepted(dot, reply: [43]), .settled, .unknown]
+        let intent = AcceptedProposal(ballot: ballot, scope: 1, record: [4])
         return [
             .propose(id: 1, key: key, plain), .propose(id: 2, key: key, full),
             .probe(id: 3, key: key),
             .forward(id: 4, consistency: receipted, arguments: [[65]]), .refused(id: 5, .busy),
+            .forward(id: 4, consistency: ticketed, arguments: [[65]]),
+            .inquiry(id: 6, key: key), .chosen(key, ballot), .outbid(id: 8, ballot),
+            .shown(id: 9, ShownCopy(raised: ballot, intent: nil, record: nil)),
+            .shown(id: 9, ShownCopy(raised: .zero, intent: intent, record: [])),
+            .batch(
+                id: 10, KeyBatch(.lock(claim, sinceNs: 8, ballot), [.init(key, fingerprint: 9)])),
         ]
-            + [nil, dot].map {
-                .inquiry(id: 6, key: key, Inquiry(ticket: ticket, coordinator: node, dot: $0))
-            }
             + [nil, claim].map {
                 .lock(
-                    id: 7, key: key, mode: LockMode(sinceNs: 1 << 50, claim: $0),
+                    id: 7, key: key,
+                    mode: LockMode(sinceNs: 1 << 50, claim: $0, ballot: $0 == nil ? .zero : ballot),
                     fingerprint: 1, patienceMs: 1000)
             }
-            + findings.map { .found(id: 8, $0) }
+
     }()
 
     private static let others: [PeerMessage] = [

@@ -20,6 +20,8 @@ import Testing
 
     init() throws {
         plan.options = ClusterOptions(nodes: 5, mode: .ordered)
+        // With ballots, an unknown outcome excuses nothing.
+        plan.options.featureLevel = .fifth
         plan.workloads?.isStrict = false
         scene = Scene(try Cluster(plan.options))
         scene.health.sample(scene.cluster, scene.damage)
@@ -128,7 +130,7 @@ import Testing
     @Test(arguments: [Keyspace.Atomicity.available, .majority])
     mutating func `only what may go on without a majority is excused`(atomicity: Keyspace.Atomicity)
     {
-        plan.options.atomicity = atomicity
+        (plan.options.atomicity, plan.options.featureLevel) = (atomicity, .highest)
         let loop = Cluster.LoopID(node: replicas[0], life: 1, shard: 0)
         for node in replicas[1...] {
             scene.cluster.absences.note(
@@ -139,12 +141,8 @@ import Testing
         #expect(excuses.order(of: increment) == (atomicity == .available ? .sloppyQuorum : nil))
     }
 
-    @Test mutating func `strict order excuses no unknown outcome and no torn transaction`() {
-        var spec = RunSpec(.stalls)
-        spec.isOrderStrict = true
-        let options = plan.options
-        plan = Plan(seed: 1, spec)
-        (plan.options, plan.workloads!.isStrict) = (options, false)
+    @Test mutating func `ballots excuse no unknown outcome and no torn transaction`() {
+        plan.options.featureLevel = .highest
         call("INCR", 0, 1, at: 10, reply: nil)
         fail(.down(1), .down(2), at: 10)
         fork(at: 12)

@@ -49,8 +49,9 @@ extension ClusterScenarios.ReplicationScenarios {
         // A write that is under way when the connections close may end before its own copy counts.
         #expect(try cluster[0].call("GET", "key").isError)
         try cluster[0].waitUntilRejectedAtOnce(
-            ["SET", "key", "2"], ["GET", "key"], ["INCR", "count"], with: "NOQUORUM 1 of 2 replicas"
-        )
+            ["SET", "key", "2"], ["GET", "key"], with: "NOQUORUM 1 of 2 replicas")
+        // Its message changes once the others are declared dead.
+        try cluster[0].waitUntilRejectedAtOnce(["INCR", "count"], with: "NOQUORUM")
         try cluster[1].start()
         try wait(for: "writes to go on") { try cluster[0].call("SET", "key", "3") == .ok }
         var read = Reply.null

@@ -164,7 +164,7 @@ extension Operation {
         switch engineOperation {
         case nil, .version, .idleTime, .fencingToken: true
         case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport,
-            .step, .evict, .optimisticRead:
+            .step, .evict, .optimisticRead, .settle:
             false
         }
     }
@@ -175,7 +175,7 @@ extension Operation {
         case nil, .version, .idleTime, .fencingToken, .dynamoGet, .dynamoPut, .dynamoDelete,
             .dynamoExport:
             true
-        case .dynamoImport, .step, .evict, .optimisticRead: false
+        case .dynamoImport, .step, .evict, .optimisticRead, .settle: false
         }
     }
 }

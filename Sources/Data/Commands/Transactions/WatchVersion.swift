@@ -1,3 +1,4 @@
+internal import MartletCausality
 public import MartletObjects
 public import MartletRESP
 
@@ -17,7 +18,7 @@ public enum WatchVersion {
         if !object.isLive(nowMs: nowMs) {
             let fingerprint = object.lastingFingerprint
             let tombstone =
-                object.isUnknown ? 0 : (fingerprint ^ fingerprint >> 32) & 0xFFFF_FFFF | 1
+                object.context.isEmpty ? 0 : (fingerprint ^ fingerprint >> 32) & 0xFFFF_FFFF | 1
             version = absentTag << 48 | (flush >> 48) << 32 | tombstone
         } else if version >> 48 == absentTag {
             version = ~version

@@ -60,19 +60,23 @@ extension Coordination {
                 return context.refuse(id, .locked, link)
             }
             serve(
-                .check(link, id: id, fingerprint: fingerprint, sinceNs: sinceNs), request, &store,
+                .check(.init(link: link, id: id, fingerprint: fingerprint, sinceNs: sinceNs)),
+                request, &store,
                 &context)
         } else if case .lock(let id, let key, let mode, let fingerprint, let timeoutMs) =
             message
         {
             let request = PeerRequest(
                 id: id, key: ObjectKey(key), link: link, header: header, timeoutMs: timeoutMs)
-            let check = KeyLocks.Check(node: node, fingerprint: fingerprint, header: header)
+            let check = KeyLocks.Check(
+                node: node, fingerprint: fingerprint, header: header, ballot: mode.ballot)
             if lockService.request(
                 request, mode: mode, check, participant.branches, &queues, &context)
             {
                 grantLocks(on: request.key, &store, &context)
             }
+        } else if case .chosen(let key, let ballot) = message {
+            mergeIntent(of: ObjectKey(key), chosenAt: ballot, &store, &context)
         } else if case .unlock(let id, let key) = message {
             unlock(ObjectKey(key), of: KeyLocks.Owner(round: id, link: link), &store, &context)
         } else if case .intent = message {
@@ -98,12 +102,8 @@ extension Coordination {
         }
         if case .probe(let id, let key) = message {
             serve(.probe(link, id: id), request(id, key), &store, &context)
-        } else if case .inquiry(let id, let key, let inquiry) = message {
-            // The replicas may have changed.
-            guard header.epoch == context.routing.epoch else {
-                return context.refuse(id, .epoch, link)
-            }
-            serve(.inquiry(link, id: id, inquiry), request(id, key), &store, &context)
+        } else if case .inquiry(let id, _) = message {
+            context.refuse(id, .noReceipt, link)
         } else if case .hint(let id, let target, let name, let wantsDurability, let record) =
             message
         {
@@ -151,25 +151,10 @@ extension Coordination {
         case .write(let write):
             ReplicaService.serve(
                 write, handle, &lockService.intents, &storeWaiters, &store, &context)
-        case .check(let link, let id, let fingerprint, let sinceNs):
-            // Such a check names the time of an expiry, which a write in the log may have averted.
-            if BackgroundRequestKind(of: id) == .expiry,
-                case let key = store.withEntry(handle, { $0.key }),
-                logs.hasUnappliedWrite(
-                    of: key, beforeMs: KeyExpiry(of: key, word: fingerprint).atMs)
-            {
-                return context.refuse(id, .overloaded, link)
-            }
-            let refusal = ReplicaService.refusal(
-                ofCheckBy: .init(round: id, link: link), handle, &lockService, &store, &context)
-            if let refusal { return context.refuse(id, refusal, link) }
-            ReplicaService.compare(
-                fingerprint, sinceNs: sinceNs, for: (id, link), handle: handle, &store, &context)
+        case .check(let check): serve(check, handle, &store, &context)
+        case .chosen(let ballot): store.mergeIntent(chosenAt: ballot, handle, &context)
         case .cellQuery(let link, let id, let query):
             ReplicaService.sendCells(query, id, handle: handle, link: link, &store, &context)
-        case .inquiry(let link, let id, let inquiry):
-            let finding = investigate(inquiry, handle, &store, &context)
-            context.answerOnceStored(.found(id: id, finding), link, batch: store.batch(of: handle))
         case .probe(let link, let id):
             context.answerOnceStored(.same(id: id), link, batch: context.batches.last)
         case .queue, .supersede, .copy, .logged: fatalError("it is no peer's request")
@@ -188,14 +173,16 @@ extension Coordination {
 
     /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
     /// may still have to supersede what it did not know. Nor while a write is prepared or proposed:
-    /// the copy that a grant shows would lack it.
+    /// the copy that a grant shows would lack it. Nor before the notice of an intent is overdue.
     mutating func grantLocks(
         on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         defer { lockService.keyLocks.trimLeases(on: key, ofAll: false, context.now) }
         var isOverwriting = store.peek(key).map { lastWrites.overwrite(of: $0) != 0 } ?? false
         if injected(.locksBesideOverwrites) { isOverwriting = false }
-        guard !isOverwriting, !proposals.blocks(key), !lockService.intents.isPrepared(key) else {
+        guard !isOverwriting, !proposals.blocks(key), !lockService.intents.isPrepared(key),
+            !store.acceptor.awaitsNotice(key)
+        else {
             return
         }
         for lock in lockService.keyLocks.grant(on: key, context.now) {
@@ -210,8 +197,9 @@ extension Coordination {
                 continue
             }
             // A load is never given up early: the response tells the peer that the disk works.
+            let (fingerprint, ballot) = (check.fingerprint, check.ballot)
             serve(
-                .check(link, id: id, fingerprint: check.fingerprint),
+                .check(.init(link: link, id: id, fingerprint: fingerprint, ballot: ballot)),
                 PeerRequest(
                     id: id, key: key, link: link, header: check.header,
                     timeoutMs: StalledPeers.requestTimeoutMs), &store, &context)

@@ -34,7 +34,8 @@ struct Coordination: Sendable {
     var batchRounds = BatchRounds()
     var proposals = Proposals()
     var collisions = Collisions()
-    var receipts = Receipts()
+    var parkedChecks = ParkedChecks()
+    var doubts = Doubts()
     var remoteWrites = RemoteWrites()
     var lastWrites = LastWrites()
     var recentReplies = RecentReplies()
@@ -50,10 +51,6 @@ struct Coordination: Sendable {
     var precomputations = Precomputations()
     var prefetches = PagePrefetches()
 
-    /// When the shard first reached a peer.
-    var firstLinkNs: UInt64?
-    /// When the last connection to each peer opened. Looked up and never iterated.
-    var linksOpenedNs: [NodeNumber: UInt64] = [:]
     var startupLinks = StartupLinks()
     var stalledPeers = StalledPeers()
     var suspended = SuspendedRequests()
@@ -168,15 +165,12 @@ struct Coordination: Sendable {
     // MARK: Peers
 
     mutating func noteLinkOpened(to node: NodeNumber, _ context: inout ShardContext) {
-        linksOpenedNs[node] = context.now.monotonicNs
         reads.latencies.add(node)
         forwarding.latencies.add(node)
         forwarding.clocks.forget(node)
         logs.noteReachable(node, context.routing.partitioning)
         gate.noteLinkOpened(to: node, &context)
-        if startupLinks.noteOpened(to: node, nowNs: context.now.monotonicNs) {
-            firstLinkNs = context.now.monotonicNs
-        }
+        startupLinks.noteOpened(to: node, nowNs: context.now.monotonicNs)
         lockService.intents.noteLinkOpened(context.now)
         if startupLinks.isWaiting || clockJudgement != .sound { wakeRetries(&context) }
     }
@@ -220,7 +214,10 @@ struct Coordination: Sendable {
                     id, reply, from: node, &queues, &replies, &context)
             else { return }
             advance(lane, Turn(), &store, &context)
-        case .found(let id, let finding): noteFinding(finding, of: id, from: node, &store, &context)
+        case .shown(let id, let shown): noteShown(shown, of: id, by: node, &store, &context)
+        case .outbid(let id, let ballot):
+            store.acceptor.promises.observe(ballot, &context)
+            noteFailure(of: id, at: node, .conflict, &store, &context)
         case .epochTold(let id, let epoch):
             gate.noteResponse(to: id, epoch: epoch, from: node, in: &context.confirmation)
             reviewConfirmation(&context)
@@ -229,7 +226,8 @@ struct Coordination: Sendable {
             context.noteRefusal(refusal, by: node)
             noteFailure(of: id, at: node, refusal, &store, &context)
         // Requests, and responses to Maintenance.
-        case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .forward, .hint,
+        case .handedOver, .hintsKept, .treeTold, .write, .check, .lock, .unlock, .chosen, .forward,
+            .hint,
             .handoff, .wait, .bound, .log, .intent, .propose, .inquiry, .probe, .cellsWanted,
             .batch, .hintsWanted, .tree, .epochWanted, .control, .execute, .executed:
             break
@@ -245,6 +243,11 @@ struct Coordination: Sendable {
         case .read: noteFailure(ofRead: id, at: node, refusal, &store, &context)
         case .write: noteFailure(ofWrite: id, at: node, refusal, &store, &context)
         case .forward:
+            if refusal == nil || refusal == .fenced,
+                let lane = forwarding.laneOfTicketed(id, at: node, &queues)
+            {
+                return doubtBatch(of: lane, &store, &context)
+            }
             guard
                 let entry = forwarding.failForward(id, at: node, refusal, &logs, &queues, &context),
                 let lane = forwarding.recall(entry, &queues, &replies, &context)
@@ -313,6 +316,10 @@ struct Coordination: Sendable {
         switch takeOldestNotice(&context) {
         case .wake(let line): wake(line, &store, &context)
         case .writeEnded(let key): wakeAfterWrite(of: key, &store, &context)
+        case .verdict(let doubt, let reply): noteVerdict(reply, on: doubt, &store, &context)
+        case .releaseReceipts(let key): releaseReceipts(of: key, &store, &context)
+        case .loggedPopEnded(let command, let reply):
+            noteLoggedPop(command, reply, &store, &context)
         case .grantLocks(let key): grantLocks(on: key, &store, &context)
         case .claimArrived(let key): rejectBusySteps(on: key, &store, &context)
         case .release(let locks, let key): release(locks, on: key, &store, &context)
@@ -351,6 +358,7 @@ struct Coordination: Sendable {
         if lockService.notices.nextSequence == sequence {
             return lockService.notices.take(&context)
         }
+        if replies.notices.nextSequence == sequence { return replies.notices.take(&context) }
         if logs.notices.nextSequence == sequence { return logs.notices.take(&context) }
         return replicaService.notices.take(&context)
     }
@@ -360,7 +368,9 @@ struct Coordination: Sendable {
 extension Coordination {
     @inline(__always) var nextNoticeSequence: UInt64 {
         min(
-            min(notices.nextSequence, lockService.notices.nextSequence),
+            min(
+                notices.nextSequence, lockService.notices.nextSequence, replies.notices.nextSequence
+            ),
             min(logs.notices.nextSequence, replicaService.notices.nextSequence))
     }
 
@@ -372,7 +382,8 @@ extension Coordination {
         !participant.branches.isEmpty || logs.lockCount > 0
     }
     @inline(__always) var writesCount: Int {
-        writes.rounds.count + batchRounds.commitCount + queues.clearedWritesCount
+        writes.rounds.count + doubts.commandCount + batchRounds.commitCount
+            + queues.clearedWritesCount
             + logs.active.count { logs.all[$0.index].replica.contains { _, _ in true } }
     }
     @inline(__always) var writeBytes: Int { writes.bytes }
@@ -396,6 +407,7 @@ extension Coordination {
             ("writes to other regions", remoteWrites.commandCount == 0),
             ("proposals", proposals.isEmpty), ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
+            ("doubts", doubts.isEmpty && forwarding.tickets.isEmpty),
             ("transactions", participant.branches.isEmpty),
             ("batches of keys", batchRounds.commandCount == 0 && batchRounds.returned.isEmpty),
             ("prepared writes", participant.intentRounds.count == 0),
@@ -430,6 +442,8 @@ extension Coordination: InFlightRequests {
             $0.replicas.positions.overlaps(positions) ? $0.startedNs : .max
         }
             <= min(startedNs, .max - 1) || logs.isLogging(in: positions, startedNs: startedNs)
+            || doubts.hasProposal(in: positions)
+            || forwarding.tickets.hasOpen(in: positions, issuedNs: startedNs)
             || batchRounds.isCommitting(in: positions, startedNs: startedNs)
             || lockService.intents.doubtCount > 0 && lockService.intents.containsKey(in: positions)
             || participant.branches.all.contains {
@@ -444,5 +458,6 @@ extension Coordination: InFlightRequests {
     func mayCommitWrite(to key: ObjectKey) -> Bool {
         participant.branches.contains(key) || lockService.intents.contains(key)
             || lockService.keyLocks.claimsEndNs(on: key) != nil || logs.isInUse(key)
+            || proposals.table.contains(key)
     }
 }

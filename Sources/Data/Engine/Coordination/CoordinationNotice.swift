@@ -1,10 +1,15 @@
 internal import MartletEssentials
+internal import MartletRESP
 internal import MartletRecords
 
 /// Work that `Coordination` or one of its parts leaves until the current step is over.
 enum CoordinationNotice: Sendable {
     case wake(Line)
     case writeEnded(ObjectKey)
+    /// The reply to the request of the `Doubt` with this number.
+    case verdict(UInt64, Reply)
+    case releaseReceipts(ObjectKey)
+    indirect case loggedPopEnded(PendingCommand, Reply?)
     case grantLocks(ObjectKey)
     case release(HeldLocks, ObjectKey)
     /// A transaction has asked for the key's lock.

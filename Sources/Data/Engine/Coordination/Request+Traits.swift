@@ -26,9 +26,12 @@ extension Request {
         return required > replicas.primaries / 2 + 1 ? required : nil
     }
 
+    /// Whether it settles the proposals of a key that may have become linearizable since.
+    var bypassesLog: Bool { isRecovery && ticket == nil }
+
     /// Rejecting it would waste the transaction's work, and keep its keys locked.
     var endsTransaction: Bool {
-        operation.isDecision || operation.transactionStep != nil && claim == nil
+        operation.isDecision || isRecovery || operation.transactionStep != nil && claim == nil
     }
 
     /// Every replica unpacks a large `RESTORE` in one step, which gets a second for each MiB.
@@ -74,7 +77,7 @@ extension Request {
     /// Only a client's own node forwards its commands, so that none travels in circles.
     var mayBeForwarded: Bool {
         switch origin {
-        case .client: true
+        case .client, .recovery: true
         case .peer, .probe, .eviction: false
         }
     }

@@ -5,6 +5,8 @@ extension DataPlane {
             state.obstacle = "it has unverified partitions"
         } else if !coordination.lockService.intents.isEmpty {
             state.obstacle = "a prepared transaction is not resolved"
+        } else if store.acceptor.hasOverdue {
+            state.obstacle = "an accepted proposal is not decided"
         } else if coordination.logs.all.contains(where: { !$0.replica.isSettled }) {
             state.obstacle = "a partition log has unapplied entries"
         }

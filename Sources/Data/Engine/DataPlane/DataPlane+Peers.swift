@@ -24,7 +24,8 @@ extension DataPlane {
         _ message: PeerMessage, from node: NodeNumber, link: LinkID, _ header: PeerFrameHeader
     ) {
         switch message {
-        case .write, .check, .lock, .unlock, .intent, .propose, .inquiry, .probe, .cellsWanted,
+        case .write, .check, .lock, .unlock, .chosen, .intent, .propose, .inquiry, .probe,
+            .cellsWanted,
             .forward, .hint, .epochWanted:
             coordination.serve(message, from: node, link: link, header, &store, &context)
         case .batch(let id, let batch):
@@ -46,7 +47,7 @@ extension DataPlane {
         case .hintsWanted(let id, let key):
             maintenance.listHints(of: key, id: id, link: link, &store, &context)
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
-            .found, .batchServed, .forwarded, .refused:
+            .shown, .outbid, .batchServed, .forwarded, .refused:
             guard Maintenance.awaits(message) else {
                 return coordination.noteResponse(message, from: node, &store, &context)
             }

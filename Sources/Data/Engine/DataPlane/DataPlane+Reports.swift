@@ -110,6 +110,9 @@ extension DataPlane {
             maintenance.confirmExpiry(of: copy, coordination, &store, &context)
         }
         while let value = store.droppedValues.take(&context) { maintenance.fetch(value, &context) }
+        while let key = store.acceptor.settled.take(&context) {
+            coordination.noteSettled(key, &store, &context)
+        }
         while let key = store.changedKeys.take(&context) {
             blocking.noteChange(of: key, &store, &context)
         }

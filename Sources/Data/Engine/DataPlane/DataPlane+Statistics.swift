@@ -72,7 +72,8 @@ extension DataPlane {
 
     /// Takes linear time.
     public var occupancy: Occupancy {
-        coordination.hasLockedKeys ? .locked : coordination.writesCount > 0 ? .writing : .idle
+        coordination.hasLockedKeys || !store.acceptor.isEmpty
+            ? .locked : coordination.writesCount > 0 ? .writing : .idle
     }
 
     public var admission: Admission {
@@ -110,9 +111,10 @@ extension DataPlane {
         LogView(coordination.logs, context.routing.partition(of: key))
     }
 
-    /// The keys with writes in this shard's partition logs, which its store may lack.
+    /// The keys with writes in this shard's partition logs or intents, which its store may lack.
     public func loggedKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
         coordination.logs.writtenKeys(in: positions)
+            + store.acceptor.keys.filter { positions.contains($0.position) }
     }
 
     /// What a page of `scan` need not read of this shard's partitions.

@@ -64,6 +64,7 @@ public struct DataPlane: Sendable {
         case .instructed(.leaseRenewed(let id, let ms)):
             coordination.renewLease(of: id, ms: ms, context.now)
         case .intentsFound(let records): coordination.lockService.intents.restore(records, &context)
+        case .ballotsFound(let records): store.acceptor.restore(records, &context)
         case .requestTimeoutChanged(let ms, let stallMs):
             (context.settings.requestTimeoutMs, context.settings.stallMs) = (ms, stallMs)
         case .received(let message, let node, let link, let header):
@@ -86,6 +87,7 @@ public struct DataPlane: Sendable {
             context.routing.setReachable(node, true)
             blocking.noteRoutingChange()
             coordination.noteLinkOpened(to: node, &context)
+            coordination.restartRounds(including: node, &store, &context)
             maintenance.noteReachable(node, &store, &context)
         case .compareNow(let choice): maintenance.compareNow(choice, now)
         case .peerSupportsTrees(let node, let shards):

@@ -5,6 +5,7 @@ public enum Occupancy: Comparable, Sendable {
     /// Writes are in flight. The node answers when they have ended.
     case writing
     /// A transaction holds locks, which counts as data. Its remaining steps would be held, so
-    /// neither it nor the writes that wait for its locks could end before the answer.
+    /// neither it nor the writes that wait for its locks could end before the answer. So does an
+    /// accepted proposal, which may be the only copy here of an acknowledged write.
     case locked
 }

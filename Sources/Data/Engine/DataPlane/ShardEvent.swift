@@ -76,6 +76,8 @@ public enum ShardEvent: Sendable {
     indirect case logsFound(LogRecords)
     /// The same for stored intents.
     case intentsFound([IntentRecord])
+    /// The same for promises and accepted proposals.
+    indirect case ballotsFound(BallotRecords)
     case requestTimeoutChanged(ms: UInt32, stallMs: UInt32)
     /// Partitions found unverified at startup.
     case unverifiedFound([PartitionName])

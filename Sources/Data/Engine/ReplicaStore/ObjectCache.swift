@@ -262,6 +262,7 @@ struct ObjectCache {
     private static func size(of entry: inout CacheEntry, bytesMax: Int) -> Int32 {
         let size =
             overhead + entry.key.bytes.count + entry.object.residentSize
+            + entry.object.versions.receiptsSize
             + 16 * (entry.object.context.actorCount - 1)
             + MemoryLayout<Entry>.stride * (entry.object.entries.count - 1)
             + MemoryLayout<CounterMark>.stride * entry.object.covered.count

@@ -85,6 +85,7 @@ extension ReplicaStore {
     /// Drops what a new topology has flushed or moved away.
     mutating func follow(_ change: Routing.Change, _ context: inout ShardContext) {
         if change.isFlush { dropFlushed(&context) }
+        acceptor.dropMoved(&context)
         leave(change.given, &context)
         if !change.isMove { noteReassignment() }
     }

@@ -23,6 +23,8 @@ struct StagedObject: Sendable {
     fileprivate var record: [UInt8]?
     /// Whether it is on pages that a worker has made, and so shares none with the base.
     fileprivate var isRewritten = false
+    /// Whether `record` is another proposal's, which `entry` lacks.
+    fileprivate(set) var isAdopted = false
 
     @inline(__always)
     fileprivate init(_ object: Object, of cached: inout CacheEntry) {
@@ -32,6 +34,19 @@ struct StagedObject: Sendable {
     }
 
     var isCorrupt: Bool { base.isCorrupt || entry.object.isCorrupt }
+
+    /// Makes the record of another proposal its own. Returns false if that is corrupt.
+    mutating func adopt(_ other: [UInt8], at ballot: Ballot, in scope: UInt8) -> Bool {
+        record = try? Object.restamp(other) { $0.advance(to: ballot, in: scope) }
+        isAdopted = true
+        return record != nil
+    }
+
+    /// Call after the last write.
+    mutating func stamp(_ version: Versions.Version) {
+        entry.object.versions.raise(to: version)
+        record = record.flatMap { try? Object.restamp($0) { $0.raise(to: version) } }
+    }
 
     /// The base's expiry, if the writes came before it and have moved or removed it.
     var avertedExpiry: KeyExpiry? {
@@ -64,8 +79,7 @@ extension ReplicaStore {
         _ context: inout ShardContext
     ) {
         let nowMs = context.ttlClockMs(at: nowMs)
-        let last = staged.entry.object.latestDot(of: context.settings.node)
-        let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
+        let dot = nextDot(of: staged, seen: nil, &context)
         (staged.lastDot, staged.writtenMs, staged.record) = (dot, nowMs, nil)
         if !context.precomputed.isEmpty,
             let write = context.takePrecomputed(
@@ -83,13 +97,21 @@ extension ReplicaStore {
         staged.entry.object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs, rules: rules)
     }
 
+    @inline(__always)
+    private mutating func nextDot(
+        of staged: borrowing StagedObject, seen: CausalContext?, _ context: inout ShardContext
+    ) -> Dot {
+        if dots.hasUndecided { dots.retireUndecided(of: staged.entry.key) }
+        let last = staged.entry.object.latestDot(of: context.settings.node)
+        return dots.next(after: last, seen: seen, context.now, into: &context.effects)
+    }
+
     /// The same for a write that supersedes what its client has seen.
     mutating func stage(
         _ value: [UInt8]?, seen: Sighting, in staged: inout StagedObject,
         _ context: inout ShardContext
     ) {
-        let last = staged.entry.object.latestDot(of: context.settings.node)
-        let dot = dots.next(after: last, seen: seen.context, context.now, into: &context.effects)
+        let dot = nextDot(of: staged, seen: seen.context, &context)
         (staged.lastDot, staged.writtenMs, staged.record) = (dot, context.ttlClockMs, nil)
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
         let rules = retirement.rules(for: .delete, on: &staged.entry, isLocked: true, &context)
@@ -102,8 +124,7 @@ extension ReplicaStore {
     mutating func precomputation(
         on staged: StagedObject, into pages: PagedCollection, _ context: inout ShardContext
     ) -> @Sendable (Mutation, inout Precomputed) -> Void {
-        let last = staged.entry.object.latestDot(of: context.settings.node)
-        let dot = dots.next(after: last, seen: nil, context.now, into: &context.effects)
+        let dot = nextDot(of: staged, seen: nil, &context)
         let stamp = context.clock.nextStamp(after: staged.entry.object.latestStamp, context.now)
         var entry = staged.entry
         let rules = retirement.rules(for: .delete, on: &entry, isLocked: true, &context)
@@ -173,6 +194,12 @@ extension ReplicaStore {
         _ staged: StagedObject, record: [UInt8], to handle: CacheHandle,
         _ context: inout ShardContext
     ) -> Bool {
+        if staged.isAdopted {
+            guard let delta = withObject(handle, { Delta(decoding: record, completedWith: $0) })
+            else { return false }
+            snapshotBeforeChange(handle)
+            return merge(delta, into: handle, .fetched, &context) == nil
+        }
         if canCommit(staged, to: handle, &context) {
             return !commit(staged, record: record, to: handle, &context).isEmpty
         }
@@ -191,15 +218,6 @@ extension ReplicaStore {
             delta.change = .patch([])
         }
         return delta
-    }
-
-    /// Gives the key a new actor of this node, which every write that follows it here will know.
-    /// Returns what `store` does.
-    mutating func storeNewActor(_ handle: CacheHandle, _ context: inout ShardContext) -> [UInt8] {
-        snapshotBeforeChange(handle)
-        renewActor(handle: handle, &context)
-        prune(handle: handle, &context)
-        return store(handle: handle, &context)
     }
 
     /// - Parameter mayBeMerged: whether its record may be merged although this node has not.

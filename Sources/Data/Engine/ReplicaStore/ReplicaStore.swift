@@ -28,6 +28,7 @@ struct ReplicaStore: Sendable {
     var scans = RangeScans()
     var purgeCredit = PurgeCredit()
     var dots: DotSource
+    var acceptor = Acceptor()
     var trees: Forest
     var hints = HintStore()
     var changes = ChangeFilter()
@@ -138,6 +139,7 @@ struct ReplicaStore: Sendable {
         snapshotBeforeChange(handle)
         if context.feed.isOn { noticeExpiry(of: handle, &context) }
         if !stagedKeys.isEmpty, isStaged(handle) { renewActor(handle: handle, &context) }
+        if dots.hasUndecided { dots.retireUndecided(of: cache[handle].key) }
         let stamp = nextStamp(handle: handle, &context)
         let dot: Dot
         var change = ObjectChange.other
@@ -176,7 +178,8 @@ struct ReplicaStore: Sendable {
             change = .event
             dot = nextDot(handle: handle, seen: nil, &context)
             cache[handle].object.note(dot)
-        case .imported(let object):
+        case .imported(var object):
+            object.versions = Versions()
             // The new dot moves this node past imported actors with its node number.
             dot = nextDot(handle: handle, seen: object.context, &context)
             _ = context.merge(object, into: &cache[handle].object)
@@ -293,6 +296,10 @@ struct ReplicaStore: Sendable {
             if journals.isOn { journalChange(of: handle, isMerge: given != nil, &context) }
         }
         context.effects.append(.write(.put(.objects, key: name, value: record)))
+        if !acceptor.isEmpty {
+            let (key, versions) = withEntry(handle) { ($0.key, $0.object.versions) }
+            acceptor.close(key, by: versions, &context)
+        }
         if !reportedKeys.isEmpty { reportChange(handle: handle, &context) }
         if withObject(handle, { $0.hasDroppedValue }) { reportDroppedValue(of: handle, &context) }
         return patch ?? record
@@ -375,9 +382,8 @@ struct ReplicaStore: Sendable {
             let partition = context.routing.partition(of: cache[handle].key)
             changes.noteArrival(of: delta.head, at: cache[handle].object, in: partition)
         }
-        guard context.clock.accepts(delta.head.latestStamp, context.now) else {
-            context.counters.stampsRefused += 1
-            return .clock
+        if let refusal = refusal(toMerge: delta.head, into: handle, source, &context) {
+            return refusal
         }
         let flushStamp = context.routing.flushStamp
         guard flushStamp > .zero, delta.head.hasEvent(upTo: flushStamp) else {
@@ -391,13 +397,17 @@ struct ReplicaStore: Sendable {
         return join(rest, nil, .other, handle: handle, source, &context)
     }
 
-    /// Merges an object that has no flushed entries.
-    private mutating func join(
-        _ incoming: Object, _ record: [UInt8]?, _ change: ObjectChange, handle: CacheHandle,
-        _ source: Delta.Source, _ context: inout ShardContext
+    /// Why the object must not be merged into the entry; nil if it may.
+    @inline(__always)
+    mutating func refusal(
+        toMerge incoming: Object, into handle: CacheHandle, _ source: Delta.Source,
+        _ context: inout ShardContext
     ) -> StoreRefusal? {
-        let isFetched = source == .fetched
-        if !context.space.allows(.reserve), !isFetched { return .diskFull }
+        guard context.clock.accepts(incoming.latestStamp, context.now) else {
+            context.counters.stampsRefused += 1
+            return .clock
+        }
+        if !context.space.allows(.reserve), source != .fetched { return .diskFull }
         if !context.space.allows(.growth), source == .pushed,
             incoming.isLive(nowMs: context.now.wallMs),
             !cache.look(handle, { incoming.isCollection(smallerThan: $0.object) })
@@ -405,10 +415,15 @@ struct ReplicaStore: Sendable {
             return .diskFull
         }
         // The result must still fit in a frame.
+        return cache.look(handle) { $0.object.canJoin(incoming, isPaged: true) } ? nil : .overloaded
+    }
 
-        guard cache.look(handle, { $0.object.canJoin(incoming, isPaged: true) }) else {
-            return .overloaded
-        }
+    /// Merges an object that has no flushed entries.
+    private mutating func join(
+        _ incoming: Object, _ record: [UInt8]?, _ change: ObjectChange, handle: CacheHandle,
+        _ source: Delta.Source, _ context: inout ShardContext
+    ) -> StoreRefusal? {
+        let isFetched = source == .fetched
         let wasPruned =
             !cache[handle].isFallback && noticeAmnesia(incoming.context, handle: handle, &context)
         if !isFetched { snapshotBeforeChange(handle) }
@@ -517,6 +532,7 @@ struct ReplicaStore: Sendable {
 
     /// Deletes the record in `handle`, and returns the latest epoch of this node that it had.
     mutating func remove(handle: CacheHandle, _ context: inout ShardContext) -> UInt64 {
+        acceptor.promises.forget(version: withObject(handle) { $0.versions.highest }, &context)
         if !staleEntries.isEmpty { distrustDigest(handle: handle, context) }
         if let spill = cache.look(handle, { $0.spill.take() }) { deleteCells(of: spill, &context) }
         let batch = context.batches.open
@@ -646,6 +662,7 @@ struct ReplicaStore: Sendable {
     /// Resets the in-memory state when the open batch deletes all of the shard's data.
     mutating func dropAll(_ context: inout ShardContext) {
         dropCopies(&context) { _ in true }
+        acceptor.dropAll(&context)
         emptyCache()
         emptyTrees()
         vnodes.dropAll(context.routing.partitioning, batch: context.batches.open)

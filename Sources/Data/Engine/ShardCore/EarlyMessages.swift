@@ -43,12 +43,13 @@ struct EarlyMessages: Sendable {
                 header.fence > context.routing.epoch
                     || arguments.count > 1 && context.routing.isTaking(arguments[1])
             else { return false }
-        case .write, .check, .lock, .unlock, .intent, .propose, .inquiry, .hint, .cellsWanted, .log,
+        case .write, .check, .lock, .unlock, .chosen, .intent, .propose, .inquiry, .hint,
+            .cellsWanted, .log,
             .batch:
             guard header.fence > context.routing.epoch else { return false }
         case .refused(_, .epoch): break
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .execute, .wrote, .wroteBeside,
-            .handedOver, .wait, .bound, .probe, .found, .batchServed,
+            .handedOver, .wait, .bound, .probe, .shown, .outbid, .batchServed,
             .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             return false
         }
@@ -105,7 +106,7 @@ extension PeerMessage {
             .intent(_, _, _, let record, _):
             record.count
         case .propose(_, _, let write):
-            write.receipts.reduce(write.record.count) { $0 + $1.reply.count }
+            write.record.count
         case .batch(_, let batch): batch.items.reduce(0) { $0 + $1.record.count }
         case .forward(_, _, let arguments): arguments.reduce(0) { $0 + $1.count }
         case .log(let message):
@@ -115,7 +116,8 @@ extension PeerMessage {
                 0
             }
         case .handoff, .hintsWanted, .tree, .treeTold, .epochWanted, .check, .lock, .unlock,
-            .wait, .bound, .cellsWanted, .inquiry, .probe, .found, .execute, .wrote,
+            .chosen,
+            .wait, .bound, .cellsWanted, .inquiry, .probe, .shown, .outbid, .execute, .wrote,
             .wroteBeside, .batchServed,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed,
             .refused, .control:

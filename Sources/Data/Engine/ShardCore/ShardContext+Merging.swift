@@ -20,3 +20,12 @@ extension ShardContext {
         return routing.regions.areSeveral || routing.hasUnreachable || !isOrdered(key)
     }
 }
+
+extension ShardContext {
+    /// The replicas that agree on the key: see `Versions`.
+    @inline(__always)
+    func scope(of key: ObjectKey) -> UInt8 {
+        routing.regions.areSeveral
+            ? routing.regions.reach(of: key).region ?? 0 : routing.regions.home
+    }
+}

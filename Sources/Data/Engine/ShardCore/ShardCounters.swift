@@ -33,6 +33,8 @@ public struct ShardCounters: Sendable, Equatable {
     public var proposals: UInt64 = 0
     public var proposalsRefused: UInt64 = 0
     public var proposalsAbandoned: UInt64 = 0
+    /// Open intents that a locking round has proposed again.
+    public var proposalsAdopted: UInt64 = 0
     /// The `writes` that were proposed before they were stored.
     public var proposedWrites: UInt64 = 0
     /// Forwarded commands whose replicas were asked for their outcome.

@@ -62,6 +62,8 @@ public struct ShardSettings: Sendable {
     public var epochsUsedMs: UInt64
     /// No timestamp that earlier runs have stored is later, in ms: see `TimestampHighWaterMark`.
     public var stampsUsedMs: UInt64 = 0
+    /// A power of two: see `Promises`. Far more keys than have a round in flight.
+    public var promiseSlots = 1 << 14
     /// Beyond this size or age, the oldest hints are dropped.
     public var hintBytesMax: Int
     public var hintAgeMsMax: UInt64

@@ -1,5 +1,5 @@
 public import MartletCommands
-package import MartletEssentials
+internal import MartletEssentials
 public import MartletPeerProtocol
 public import MartletRecords
 
@@ -13,13 +13,15 @@ public struct Request: Sendable {
         case probe(subject: UInt64)
         /// The shard itself, to keep a size bound; or with 0, to remove expired fields.
         case eviction(UInt64)
+        /// The shard itself, to resolve the doubt with this number; or with 0, to finish an intent.
+        case recovery(UInt64)
 
         package var source: RequestSource {
             switch self {
             case .client(let number): .client(number >> 32)
             case .peer(let link, _): .peer(link)
 
-            case .probe, .eviction: .shard
+            case .probe, .eviction, .recovery: .shard
             }
         }
     }
@@ -52,18 +54,6 @@ public struct Request: Sendable {
             }
         }
     }
-    /// What the receipt of a forwarded command needs besides its `Origin`.
-    package struct ReceiptTerms: Sendable {
-        /// No later than its forwarding, by this node's monotonic clock.
-        package let sentNs: UInt64
-        /// The low bits of the epoch by which the client's node knows the key's replicas.
-        package let epoch: UInt32
-        package let node: NodeNumber
-
-        package init(sentNs: UInt64, epoch: UInt64, node: NodeNumber) {
-            (self.sentNs, self.epoch, self.node) = (sentNs, UInt32(truncatingIfNeeded: epoch), node)
-        }
-    }
 
     public var origin: Origin
     public var key: ObjectKey
@@ -74,8 +64,11 @@ public struct Request: Sendable {
     /// The part of its timeout that a large transaction has added for its size. Its own data may
     /// stall a node for so long.
     package var allowanceMs: UInt32 = 0
-    /// Set if it may write only by a proposal.
-    package var receipt: ReceiptTerms?
+    /// Set if it may write only by a proposal, which then records its receipt.
+    package var ticket: Ticket?
+    /// Whether it is a retry or a `Settlement`. It then locks a majority, and proposes even if it
+    /// changes nothing.
+    package var isRecovery = false
     /// A write must not start from this time on, by this node's monotonic clock: the node that
     /// forwarded it has stopped waiting.
     public var beginByNs: UInt64 = .max

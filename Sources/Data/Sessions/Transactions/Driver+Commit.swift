@@ -55,9 +55,13 @@ extension Driver {
         if injected(.commitsWithoutDecision) { return writeSeparately() }
         let read = unwritten
         guard hasStrictKey else {
-            // One write is atomic.
-            return prepare(written.count > 1 ? written : [], releasing: read) { [self] results in
-                if written.count > 1 { notePrepared(results) } else { writeSeparately() }
+            // One write is atomic, but its proposal could be chosen after the keys that it has read
+            // have changed.
+            var decides = written.count == 1 && !read.isEmpty && !group.first.isBestEffort
+            if injected(.proposesAfterReads) { decides = false }
+            if written.count > 1 { decides = true }
+            return prepare(decides ? written : [], releasing: read) { [self] results in
+                if decides { notePrepared(results) } else { writeSeparately() }
             }
         }
         // A coordinator may not know that other replicas have dropped its locks. The release comes
@@ -191,10 +195,7 @@ extension Driver {
     ) {
         let isRefused = writes != nil && failure.isNotDone
 
-        // Only a failure during the commit can still leave a part of the transaction.
-        if isRefused, failure.cause == .unavailable, !needsMajority, !needsOtherRegions {
-            writeUndecided(.noDecision)
-        } else if retries < Self.retriesMax {
+        if retries < Self.retriesMax {
             decide(isRefused ? writes : nil, retries: retries + 1)
         } else if isRefused {
             fail(failure)

@@ -74,7 +74,7 @@ extension ObjectPatch {
         collections.tables.removeAll(where: \.isEmpty)
         collections.tables.sort { $0.type.rawValue < $1.type.rawValue }
         collections.isExpired = false
-        if !result.isUnknown { result.collections = collections }
+        if !result.context.isEmpty { result.collections = collections }
         return own.isCorrupt || result.context.exceptions.count > Self.exceptionsMax ? nil : result
     }
 }

@@ -34,7 +34,7 @@ public struct ObjectPatch: Sendable {
         let items: PackedItems
     }
 
-    private static let marker: UInt8 = 6
+    static let marker: UInt8 = 6
 
     /// The sender's outline.
     public let head: Object

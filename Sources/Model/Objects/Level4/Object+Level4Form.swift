@@ -16,6 +16,7 @@ extension Object {
     /// dots, but not what only merges with concurrent writes need.
     public var inLevel4Form: Object {
         var object = self
+        object.versions = Versions()
         object.keepOnlyLastLife()
         let tables = (object.collections?.tables ?? []).map(\.withoutRemovals)
         object.collections?.tables = tables.filter { !$0.isEmpty }

@@ -101,6 +101,14 @@ extension NodeFacts {
         }
     }
 
+    /// Nil if one is malformed.
+    func ballots() throws(StorageError) -> BallotRecords? {
+        BallotRecords(
+            try records(in: .meta, from: BallotRecords.keysStart, to: BallotRecords.keysEnd).map {
+                Record(key: $0.key, value: $0.value)
+            })
+    }
+
     /// Deletes the pages of unfinished copies of collections. Runs at startup.
     func dropUnfinishedCopies() throws(StorageError) {
         let markers = try records(in: .meta, from: CopyMarker.keysStart, to: CopyMarker.keysEnd)

@@ -44,8 +44,9 @@ extension Shard: PeerHost {
         case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _, _),
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
+            .chosen(let key, _),
             .intent(_, let key, _, _, _),
-            .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key, _),
+            .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key),
             .probe(_, let key):
             position = Position(rawValue: key.position)
         case .batch(_, let batch): position = Position(rawValue: batch.items[0].key.position)
@@ -73,7 +74,7 @@ extension Shard: PeerHost {
             return clients.serve(arguments, from: node, done: done)
         case .epochWanted: return apply(.received(consume message, from: node, link: link, header))
         case .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
-            .found, .batchServed, .forwarded, .executed, .refused, .control:
+            .shown, .outbid, .batchServed, .forwarded, .executed, .refused, .control:
             return
         }
         let target = services.shard(of: position)
@@ -204,9 +205,11 @@ extension PeerMessage {
     fileprivate var isOfBackgroundWork: Bool {
         switch self {
         case .handoff, .handedOver, .tree, .treeTold: true
-        case .write, .hint, .hintsWanted, .epochWanted, .check, .lock, .unlock, .intent, .propose,
+        case .write, .hint, .hintsWanted, .epochWanted, .check, .lock, .unlock, .chosen, .intent,
+            .propose,
             .batch, .inquiry, .probe, .cellsWanted, .wait, .bound, .log, .forward, .execute, .wrote,
-            .wroteBeside, .hintsKept, .epochTold, .found, .batchServed, .same, .differs, .forwarded,
+            .wroteBeside, .hintsKept, .epochTold, .shown, .outbid, .batchServed, .same, .differs,
+            .forwarded,
             .executed, .refused, .control:
             false
         }

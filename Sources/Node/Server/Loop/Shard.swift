@@ -32,6 +32,7 @@ final class Shard {
         let trees: FoundTrees
         let logs: LogRecords
         let intents: [IntentRecord]
+        let ballots: BallotRecords
         let gaps: [PartitionName]
         let journals: FoundJournals
         let holdsWrites: Bool
@@ -124,6 +125,7 @@ final class Shard {
         apply(.treesFound(found.trees))
         if !found.logs.isEmpty { apply(.logsFound(found.logs)) }
         apply(.intentsFound(found.intents))
+        apply(.ballotsFound(found.ballots))
         apply(.unverifiedFound(found.gaps))
         if found.holdsWrites { apply(.writesHeld(true)) }
         noteGaps()

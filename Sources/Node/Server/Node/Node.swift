@@ -194,6 +194,7 @@ public final class Node {
         let gaps: [PartitionName]
         let foundLogs: LogRecords?
         let foundIntents: [IntentRecord?]
+        let foundBallots: BallotRecords?
         let promise: Preparation?
         let stampsUsedMs: UInt64
         let split = configuration.memorySplit
@@ -201,7 +202,7 @@ public final class Node {
         do throws(StorageError) {
             (gaps, promise) = (try facts.gaps(), try facts.promise())
             (stampsUsedMs, foundLogs) = (try facts.stampsUsedMs(), try facts.logs())
-            foundIntents = try facts.intents()
+            (foundIntents, foundBallots) = (try facts.intents(), try facts.ballots())
             try facts.dropUnfinishedCopies()
             hints = try HintReading.accounts(in: storage, topology.partitioning)
             journals = try FoundJournals(reading: storage, wasUnclean: past.wasUnclean)
@@ -215,6 +216,9 @@ public final class Node {
             throw StartFailure(
                 "a record of a partition log is corrupt: restore the node from a backup"
             )
+        }
+        guard let ballots = foundBallots else {
+            throw StartFailure("a record of a proposal is corrupt: restore the node from a backup")
         }
         let intents = foundIntents.compactMap(\.self)
         guard intents.count == foundIntents.count else {
@@ -245,7 +249,8 @@ public final class Node {
         for (index, host) in services.hosts.enumerated().reversed() {
             let found = Shard.FoundState(
                 hints: hints.filter { services.shard(of: $0.partition) == index }, trees: trees,
-                logs: logs, intents: intents, gaps: gaps.filter { services.shard(of: $0) == index },
+                logs: logs, intents: intents, ballots: ballots,
+                gaps: gaps.filter { services.shard(of: $0) == index },
                 journals: journals, holdsWrites: promise?.isOpen(at: topology) ?? false)
             settings.shard = index
             let settings = settings

@@ -585,7 +585,8 @@ extension PeerMessage {
         switch self {
         case .write(let id, _, _, _, _, _, _), .intent(let id, _, _, _, _): id != 0
         case .check, .propose, .batch, .inquiry, .probe: true
-        case .lock, .unlock, .found, .cellsWanted, .hint, .handoff, .hintsWanted, .tree, .treeTold,
+        case .lock, .unlock, .chosen, .shown, .outbid, .cellsWanted, .hint, .handoff, .hintsWanted,
+            .tree, .treeTold,
             .epochWanted, .batchServed, .forward, .execute, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded,
             .executed, .refused, .control:

@@ -285,8 +285,12 @@ struct NodeMetrics {
                 "Write proposals that ended with an unknown outcome."
             ),
             (
+                "proposals_adopted", \.proposalsAdopted,
+                "Accepted write proposals that another round had to propose again."
+            ),
+            (
                 "forward_inquiries", \.inquiries,
-                "Forwarded writes resolved by asking replicas, as the coordinator did not respond."
+                "Forwarded writes that were retried because their coordinator did not respond."
             ),
             (
                 "context_actors_pruned", \.actorsPruned,

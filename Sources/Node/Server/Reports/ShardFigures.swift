@@ -165,7 +165,7 @@ extension ShardCounters {
             \.hedgesWon, \.unbatchedKeys, \.lockRounds, \.lockTimeouts, \.logElections, \.logWrites,
             \.branches,
             \.recoveries, \.bypassedIntents, \.sloppyCommands, \.proposals, \.proposalsRefused,
-            \.proposalsAbandoned, \.proposedWrites, \.inquiries,
+            \.proposalsAbandoned, \.proposalsAdopted, \.proposedWrites, \.inquiries,
             \.hedgesDenied, \.probes, \.amnesias, \.refusals, \.stampsRefused,
             \.stampsSettled, \.clockRefusals, \.corruptRecords,
             \.recordsRepaired, \.actorsRenewed,

@@ -99,15 +99,29 @@ extension InjectedBug {
         case .fallsBackWhenSlow:
             Row("a stalled primary counts as a majority that is gone", test: "ProposalTests")
         case .keepsNoReceipts:
-            Row("a replica keeps no receipt of a forwarded command", test: "ProposalTests")
-        case .ignoresFences:
-            Row("a replica accepts a command that it has promised to refuse", test: "ProposalTests")
-        case .trustsOneFence:
-            Row("one replica's promise lets a forwarded command run again", test: "ProposalTests")
-        case .trustsContestedReceipts:
-            Row("a receipt is trusted although its coordinator has moved on", test: "ProposalTests")
-        case .commitsWithoutLocks:
-            Row("a one-key commit is accepted without its lock", test: "ProposalTests")
+            Row("a proposal records no receipt of a forwarded command", test: "ProposalTests")
+        case .ignoresReleases:
+            Row("a late first attempt runs although its receipt was released", test: "BallotTests")
+        case .mergesOnAcceptance:
+            Row("a replica merges a proposal as it accepts it", test: "BallotTests")
+        case .ignoresPromises:
+            Row("a replica accepts a ballot below its promise", test: "BallotTests")
+        case .forgetsPromises:
+            Row("a restart forgets the promises", test: "BallotTests")
+        case .forgetsAcceptances:
+            Row("a restart forgets the intents", test: "BallotTests")
+        case .skipsAdoption:
+            Row("a round proposes beside an open intent", test: "BallotTests")
+        case .readsPassIntents:
+            Row("a read does not wait for an open intent", test: "BallotTests")
+        case .directBesideIntent:
+            Row("a direct proposal replaces an open intent", test: "BallotTests")
+        case .retryRepliesAtOnce:
+            Row("a retry that changes nothing replies without a proposal", test: "BallotTests")
+        case .keepsStaleGrants:
+            Row("a round keeps the grants of a ballot that was raised", test: "BallotTests")
+        case .proposesAfterReads:
+            Row("a write that depends on other keys needs no decision", test: "ProposalTests")
         case .storesIntentsWithoutLocks:
             Row("a replica stores an intent without its lock", test: "ProposalTests")
         case .skipsLockConfirmation:
@@ -148,8 +162,7 @@ extension InjectedBug {
             Row(
                 "a write to one member replaces the whole document", [.queriesExact], seeds: 300,
                 needs: [.searches, .racingWrites])
-        case .readsPassMajorityLocks:
-            Row("a replica serves reads under a transaction's lock", test: "ProposalTests")
+
         case .locksDifferingCopy:
             Row("a replica locks a key of a batch although its copy differs", test: "KeyBatchTests")
         case .acknowledgesMissingIntent:

@@ -7,12 +7,12 @@ final class BoundChecker: Checker {
     private(set) var cases = 0
     private let requestsMax: Int
 
-    /// Transactions have a reserve.
+    /// Transactions and recoveries have a reserve.
     init(_ plan: Plan) {
-        let hasTransactions =
-            plan.workloads != nil || plan.regions != nil
-            || plan.pipelines != nil && plan.options.mode == .available
-        requestsMax = (hasTransactions ? 2 : 1) * plan.options.inFlightMax
+        let hasReserve =
+            plan.workloads != nil || plan.regions != nil || plan.options.mode == .ordered
+            || plan.pipelines != nil
+        requestsMax = (hasReserve ? 2 : 1) * plan.options.inFlightMax
     }
 
     func observe(_ observation: Observation, in scene: Scene) {

@@ -152,6 +152,13 @@ struct DotLedger {
         }
     }
 
+    /// The same if that proposal has this last dot. After a later one its dots are not used again.
+    mutating func withdrawProposal(of key: ObjectKey, by node: NodeNumber, endingWith dot: Dot) {
+        if proposed[Writer(key: key, node: node)]?.last == dot {
+            withdrawProposal(of: key, by: node)
+        }
+    }
+
     /// `node` keeps or sends this object of a key that it is no primary of. What it writes to such
     /// a key, for want of a primary, is seen here first.
     mutating func noteHint(

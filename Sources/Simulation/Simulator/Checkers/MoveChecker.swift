@@ -66,15 +66,17 @@ final class MoveChecker: Checker {
                 && topology.replicas(of: $0).transfer != nil
         }
         due[partition] = keys.flatMap { key in
-            topology.replicas(of: key).primaries.flatMap { holder in
-                let disk = scene.cluster[Int(holder.rawValue)].disk
-                return (scene.cluster.ledger.made[key] ?? [])
-                    .filter { disk.isDurable($0, of: key, orFor: []) }
-                    .map { Write(key: key, dot: $0, holder: holder) }
+            let primaries = topology.replicas(of: key).primaries
+            return (scene.cluster.ledger.made[key] ?? []).flatMap { dot in
+                func disk(_ node: NodeNumber) -> Disk { scene.cluster[Int(node.rawValue)].disk }
+                let holders = primaries.filter { disk($0).isDurable(dot, of: key, orFor: []) }
+                // A minority's intent is not chosen, and may be left behind.
+                return holders.filter {
+                    2 * holders.count > primaries.count || disk($0).hasMerged(dot, of: key)
+                }.map { Write(key: key, dot: dot, holder: $0) }
             }
         }
     }
-
     private func checkFilled(_ transfer: Transfer, _ topology: Topology, _ scene: Scene) {
         guard let newcomer = transfer.newcomer else { return }
         let node = scene.cluster[Int(newcomer.rawValue)]

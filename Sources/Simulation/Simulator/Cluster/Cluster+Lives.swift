@@ -38,6 +38,8 @@ extension Cluster {
             driftMsMax: options.driftMsMax, trustHorizonMs: horizonMs,
             epochsUsedMs: facts.epochCeilingMs)
         settings.stampsUsedMs = self[index].disk.stampsUsedMs
+        // So few that keys share them.
+        settings.promiseSlots = 32
         (settings.mode, settings.reportsProposals) = (options.mode, true)
         settings.pageStorage = options.usesPages ? self[index].pages : nil
         settings.requestTimeoutMs = options.consistency.timeoutMs
@@ -115,6 +117,8 @@ extension Cluster {
                 .meta, from: LogRecords.keysStart, to: LogRecords.keysEnd, .unlimited
             ).records)
         let intents = self[index].disk.intents
+        let ballots = self[index].disk.ballots
+        if ballots == nil { violations.append("the records of ballots cannot be read") }
         if logs == nil { violations.append("the records of the logs cannot be read") }
         for shard in 0..<shards {
             let accounts = self[index].disk.hintAccounts(shard: shard, of: sharding)
@@ -122,6 +126,7 @@ extension Cluster {
             post(.treesFound(trees), to: index, shard: shard)
             if let logs, !logs.isEmpty { post(.logsFound(logs), to: index, shard: shard) }
             if !intents.isEmpty { post(.intentsFound(intents), to: index, shard: shard) }
+            if let ballots { post(.ballotsFound(ballots), to: index, shard: shard) }
             let gaps = self[index].disk.gaps.filter { sharding.shard(of: $0) == shard }
             if !gaps.isEmpty {
                 self[index].wasFoundRolledBack = true

@@ -233,8 +233,9 @@ struct Mail {
         case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _, _),
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
+            .chosen(let key, _),
             .intent(_, let key, _, _, _),
-            .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key, _),
+            .cellsWanted(_, let key, _), .propose(_, let key, _), .inquiry(_, let key),
             .probe(_, let key):
             return sharding.shard(of: Position(rawValue: key.position))
         case .batch(_, let batch):

@@ -24,7 +24,8 @@ extension NodeLoop {
         switch effect {
         case .write(let change):
             if case .put(.meta, let key, _) = change, !key.starts(with: LogRecords.keysStart),
-                !key.starts(with: IntentRecord.keysStart), !key.starts(with: CopyMarker.keysStart)
+                !key.starts(with: IntentRecord.keysStart),
+                !key.starts(with: BallotRecords.keysStart), !key.starts(with: CopyMarker.keysStart)
             {
                 cluster.trace.note(.storage, cluster[index].name, "drop all")
             }

@@ -17,6 +17,8 @@ extension NodeLoop {
             let origin = DotLedger.Origin(timeNs: cluster.timeNs, epoch: state.topology.epoch)
             cluster.ledger.noteProposed(key, object, by: node, isFirst: isFirst, origin)
         case .withdrawn(let key): cluster.ledger.withdrawProposal(of: key, by: node)
+        case .lost(let key, let dot):
+            cluster.ledger.withdrawProposal(of: key, by: node, endingWith: dot)
         }
     }
 

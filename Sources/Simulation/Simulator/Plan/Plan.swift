@@ -109,6 +109,10 @@ struct Plan {
         self.random = random
     }
 
+    /// False if the run is at feature level 5 for some time, where an abandoned write can come
+    /// back.
+    var usesBallots: Bool { options.builds == nil && options.featureLevel == .highest }
+
     /// Cuts that end in a burst, and the stall wait. Drawn apart.
     private mutating func drawLongOutages(_ seed: UInt64) {
         var apart = SeededRandom(seed: seed ^ 0x7374_616C_6C73)
@@ -116,7 +120,7 @@ struct Plan {
             if apart.oneIn(5) { faults.append(.burstAfterCut) }
             options.consistency.stallMs = apart.pick([0, 0, 1000, 15_000])
         }
-        if spec.isFullMix, spec.isOrderStrict, workloads != nil, apart.oneIn(3) {
+        if spec.isFullMix, workloads != nil, apart.oneIn(3) {
             aimsAtRounds = true
         }
         guard faults.contains(.burstAfterCut) || aimsAtRounds else { return }

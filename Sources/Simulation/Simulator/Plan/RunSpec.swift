@@ -9,8 +9,8 @@ public struct RunSpec: Sendable {
 
     /// Whether every run is a long one. Otherwise the seed decides.
     public var isLong = false
-    /// Whether `ordered` keys are checked like linearizable ones, pipelines for their order, and
-    /// jobs for their delivery. The protocol does not pass this yet.
+    /// Whether pipelines are checked for their order across keys. The protocol does not pass this
+    /// yet.
     public var isOrderStrict = false
     var needs: [Need] = []
     /// These happen more often than others.

@@ -238,6 +238,18 @@ struct Disk {
             .compactMap { NodeFactKey.gap(in: $0.key) }
     }
 
+    var ballots: BallotRecords? {
+        BallotRecords(
+            scan(.meta, from: BallotRecords.keysStart, to: BallotRecords.keysEnd, .unlimited)
+                .records)
+    }
+
+    /// The records of the accepted proposals among these.
+    private static func accepted(_ records: [Record]) -> [(key: ObjectKey, record: [UInt8])] {
+        BallotRecords(records.filter { $0.key.starts(with: BallotRecords.intentsStart) })?.accepted
+            ?? []
+    }
+
     var intents: [IntentRecord] {
         scan(.meta, from: IntentRecord.keysStart, to: IntentRecord.keysEnd, .unlimited).records
             .compactMap(IntentRecord.init)
@@ -271,6 +283,7 @@ struct Disk {
         switch change {
         case .put(.objects, let key, _): (try? RecordKey.parseHead(key)) ?? nil
         case .put(.hints, let key, _): try? HintRecord.parseKey(key)
+        case .put(.meta, let key, let value): accepted([Record(key: key, value: value)]).first?.key
         case .put, .delete, .deleteRange: nil
         }
     }
@@ -288,7 +301,9 @@ struct Disk {
             let known = kept.filter { $0.id == intent.id }.flatMap(\.writes).map(\.key)
             return intent.writes.map(\.key).filter { !known.contains($0) }
         }
-        return Set(changed + prepared).sorted { $0.position < $1.position }
+        let before = earlier.ballots?.accepted ?? []
+        let accepted = (ballots?.accepted ?? []).filter { one in !before.contains { $0 == one } }
+        return Set(changed + prepared + accepted.map(\.key)).sorted { $0.position < $1.position }
     }
 
     /// Keys of which this disk keeps hints that `earlier` does not have like that.
@@ -384,10 +399,18 @@ struct Disk {
         Self.knows(durable, dot, key, targets)
     }
 
+    /// Whether its durable record has the dot, and not only an intent.
+    func hasMerged(_ dot: Dot, of key: ObjectKey) -> Bool {
+        let record = durable[.objects][RecordKey.head(of: key)]
+        return record.flatMap { try? Object(headOfSent: $0) }?.context.contains(dot) ?? false
+    }
     private static func knows(
         _ tables: Tables, _ dot: Dot, _ key: ObjectKey, _ targets: [NodeNumber]
     ) -> Bool {
         var records = [tables[.objects][RecordKey.head(of: key)]].compactMap(\.self)
+        records += accepted(tables[.meta].map { Record(key: $0, value: $1) }).filter {
+            $0.key == key
+        }.map(\.record)
         for target in targets {
             let name = HintRecord.key(target, key)
             records += tables[.hints].compactMap {

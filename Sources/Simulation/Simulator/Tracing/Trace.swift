@@ -106,11 +106,14 @@ struct Trace {
             keys[id] = key.bytes
             let object = names.text(record: write.record, key: key.bytes)
             return "propose \(Text.show(key.bytes)) = \(object)" + (write.isResent ? ", again" : "")
-        case .inquiry(_, let key, let inquiry):
-            let coordinator = Machine.name(Int(inquiry.coordinator.rawValue))
-            return "inquiry about \(Text.show(key.bytes)) at \(coordinator)"
-        case .found(_, .accepted): return "found accepted"
-        case .found(_, let finding): return "found \(finding)"
+                + (write.terms.map { " at \($0.ballot.text)" } ?? "")
+        case .inquiry(_, let key): return "inquiry about \(Text.show(key.bytes))"
+        case .chosen(let key, let ballot): return "chosen \(Text.show(key.bytes)) at \(ballot.text)"
+        case .outbid(_, let ballot): return "outbid by \(ballot.text)"
+        case .shown(_, let shown):
+            return (shown.record == nil ? "same" : "differs")
+                + (shown.raised.isZero ? "" : ", raised to \(shown.raised.text)")
+                + (shown.intent.map { ", intent at \($0.ballot.text)" } ?? "")
         case .probe(_, let key): return "probe \(Text.show(key.bytes))"
         case .cellsWanted(let id, let key, _):
             keys[id] = key.bytes
@@ -253,4 +256,8 @@ struct Trace {
         }
         return what
     }
+}
+
+extension Ballot {
+    fileprivate var text: String { "\(counter).\(node.rawValue)" }
 }

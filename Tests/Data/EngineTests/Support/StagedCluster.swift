@@ -1,3 +1,4 @@
+import MartletMembership
 import MartletPeerProtocol
 import MartletRESP
 import MartletRecords
@@ -12,9 +13,9 @@ struct StagedCluster {
     var cluster: Cluster { test.cluster }
     var nodes: [Int] { cluster.nodes.map(\.index) }
 
-    init(nodes: Int = 3, n: Int = 3) throws {
+    init(nodes: Int = 3, n: Int = 3, level: FeatureLevel = .highest) throws {
         test = try SessionCluster(nodes: nodes) {
-            ($0.n, $0.profile, $0.hasDetectors) = (n, .calm, false)
+            ($0.n, $0.profile, $0.hasDetectors, $0.featureLevel) = (n, .calm, false, level)
             $0.consistency = Consistency(r: n / 2 + 1, w: n / 2 + 1, timeoutMs: 3000)
         }
     }
@@ -72,6 +73,7 @@ struct StagedCluster {
     func releaseAll() { release(from: nodes, to: nodes) }
 
     /// Runs a command until it is proposed. Returns its coordinator, whose messages stay held.
+    @discardableResult
     func sendUntilProposed(_ text: String, at node: Int) throws -> (
         client: ClientConnection, coordinator: Int
     ) {
@@ -102,7 +104,7 @@ struct StagedCluster {
         cluster.wait(ms: 1)
     }
 
-    /// The node forgets its locks and receipts.
+    /// The node forgets its locks and promises.
     func restart(_ node: Int) {
         cluster.crash(node, losesPower: false)
         cluster.start(node)

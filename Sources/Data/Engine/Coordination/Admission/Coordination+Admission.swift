@@ -18,6 +18,7 @@ extension Coordination {
     var commandCount: Int {
         queues.count + writes.commandCount + storeWaiters.commandCount + logs.replyCount
             + remoteWrites.commandCount + batchRounds.commandCount + batchRounds.returned.count
+            + doubts.commandCount
     }
 
     /// A full shard takes only reads that it can answer at once.
@@ -134,7 +135,7 @@ extension Coordination {
             let head = queues.head(of: lane)
             queues.setTimer(of: head, atNs: Self.holdLimitNs(of: queues[head].command))
         case .log: setTimerToOutwait(queues.head(of: lane), context)
-        case .epochGate, .ownWrite, .restart, .retry, .quorum: break
+        case .epochGate, .ownWrite, .restart, .retry, .quorum, .doubt: break
         }
     }
 

@@ -122,9 +122,12 @@ extension Coordination {
         // A proposal and a forwarded write have their own ways to recover a lost response.
         let isLinked = context.routing.state(of: node).isLinked
         if FlightKind(of: id) == .forward {
-            guard isLinked, let entry = forwarding.requests[id]?.entry else { return false }
+            guard isLinked, let entry = forwarding.requests[id]?.entry,
+                forwarding.requests[id]?.ticket == nil
+            else { return false }
             let request = queues[entry].command.request
             return request.operation.kind != .read && !request.operation.isDecision
+                && !request.isRecovery
                 && request.operation.transactionStep?.mayBeRepeated != true
                 && context.awaits(node, forMs: request.consistency.silenceMs)
         }

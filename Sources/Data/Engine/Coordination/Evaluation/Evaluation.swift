@@ -88,6 +88,14 @@ enum Evaluator {
             }
             return .reply(isLive ? .bulk(object.inLevel4Form.encoded()) : .null, isFound: isLive)
         case .version: return .reply(version(&cached, as: shown, &context))
+        case .settle(let dot):
+            let object = cached.object
+            let mayBePruned =
+                !object.needsCollections
+                && object.context.actorCount >= context.settings.contextActorsMax
+            let outcome: Settlement.Outcome =
+                dot.map(object.context.contains) == true ? .chosen : mayBePruned ? .unknown : .lost
+            return .reply(.integer(outcome.rawValue))
         case .idleTime: return .reply(idleTime(&cached, context.now))
         case .fencingToken(let value):
             return .reply(

@@ -11,7 +11,7 @@ extension Evaluator {
         switch request.origin {
         case .client(let number): owner = .init(number: number)
         case .peer(let link, let id): owner = .init(link: link, number: id)
-        case .probe, .eviction: return nil
+        case .probe, .eviction, .recovery: return nil
         }
         guard
             let source = ReplySource(

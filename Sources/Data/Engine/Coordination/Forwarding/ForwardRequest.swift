@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletPeerProtocol
 
 /// The attempts to have a queued command coordinated by another node.
 struct ForwardRequest: InFlight {
@@ -23,8 +24,8 @@ struct ForwardRequest: InFlight {
     var lackedSpace = false
     /// Whether a node has refused it as late, or for an old epoch. That allows one retry.
     var wasLate = false
-    /// Set while the attempt in flight has a receipt, and its replicas may tell its outcome.
-    var inquest: Inquest?
+    /// Set while the attempt in flight is the first with this ticket.
+    var ticket: Ticket?
     /// Cleared once a node could not run it as a proposal.
     var mayHaveReceipt = true
 

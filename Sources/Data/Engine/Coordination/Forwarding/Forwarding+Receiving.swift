@@ -62,11 +62,11 @@ extension Forwarding {
                 return nil
             }
             request.beginByNs = consistency.beginByNs
-            if case let windowNs = UInt64(consistency.receiptWindowMs) * 1_000_000, windowNs > 0 {
-                request.receipt = Request.ReceiptTerms(
-                    sentNs: request.beginByNs - min(request.beginByNs, windowNs),
-                    epoch: header.epoch, node: message.node)
+            guard consistency.receiptWindowMs == 0 else {
+                replies.refuse(request, CoordinationError.topologyChanging, .noReceipt, &context)
+                return nil
             }
+            request.ticket = consistency.ticket
             if request.beginByNs < .max {
                 latestBeginNs = max(latestBeginNs, request.beginByNs)
             }

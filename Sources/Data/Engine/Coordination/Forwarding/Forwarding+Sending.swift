@@ -9,14 +9,16 @@ internal import MartletReplication
 
 /// Running a lane's commands on another node, a batch at a time.
 ///
-/// A write runs at most once. It goes to a second coordinator only if the first has refused it, and
-/// carries a deadline on the coordinator's clock (`ClockBounds`), before which it is not given up.
+/// A write runs at most once. It goes to a second coordinator only if the first has refused it, or
+/// as the retry of its `Ticket`. It carries a deadline on the coordinator's clock (`ClockBounds`),
+/// before which it is not given up.
 ///
 /// Refused commands keep their place in the lane, and go with the next batch. If a later command
 /// has run meanwhile, they fail instead.
 ///
 /// The methods that can end a batch return its lane if they have, for the caller to advance.
 extension Forwarding {
+
     /// Sends the front of the lane to one node. Returns false after rejecting the head.
     mutating func forwardBatch(
         of lane: LaneID, _ conditions: NodeConditions, _ logs: inout PartitionLogs,
@@ -152,7 +154,7 @@ extension Forwarding {
         // Reads are numbered too: a duplicate would show what was written after it.
         lastSequence += 1
         consistency.sequence = lastSequence
-        var (endsNs, inquest) = (nowNs, Inquest?.none)
+        var (endsNs, ticket) = (nowNs, Ticket?.none)
         if request.operation.kind != .read {
             // Leaves time for a second coordinator, and caps the cost of a broken connection.
             let endNs = queues[id].command.attemptEndNs(context.now)
@@ -162,17 +164,17 @@ extension Forwarding {
             let remoteNs = clocks.leastNs(node, nowNs: nowNs)
             consistency.beginByNs = remoteNs.map { $0 + portionNs } ?? 0
             if remoteNs != nil { endsNs += portionNs }
-            if requests.look(number, { $0?.mayHaveReceipt == true }),
+            if request.ticket == nil, requests.look(number, { $0?.mayHaveReceipt == true }),
                 Self.wantsReceipt(request, at: node, replicas, &context)
             {
-                consistency.receiptWindowMs = UInt32(portionNs / 1_000_000) + 1
-                inquest = Inquest(replicas, coordinator: node, sentNs: nowNs)
+                ticket = tickets.issue(for: request, context)
             }
+            consistency.ticket = request.ticket ?? ticket
         }
         _ = requests.update(number) { forward in
             forward.earlier = forward.last
             forward.last = .init(node: node, atNs: nowNs)
-            (forward.endsNs, forward.inquest) = (endsNs, inquest)
+            (forward.endsNs, forward.ticket) = (endsNs, ticket)
         }
         var operation =
             request.stableSinceNs.map { forwardedRead(request, sinceNs: $0, to: node, context) }
@@ -187,6 +189,89 @@ extension Forwarding {
         context.send(message, to: node, about: replicas)
         _ = latencies.noteRequest(to: node, nowNs: nowNs)
         if id == queues.head(of: queues[id].lane) { scheduleHedge(of: id, nowNs: nowNs, &queues) }
+    }
+
+    /// Whether the request runs as a proposal with a ballot if `node` coordinates it, or is a pop
+    /// in a partition log.
+    private static func wantsReceipt(
+        _ request: Request, at node: NodeNumber, _ replicas: ReplicaSet,
+        _ context: inout ShardContext
+    ) -> Bool {
+        // A decision can be repeated as it is.
+        guard context.routing.usesBallots, request.key.database != .system, !request.isRecovery
+        else { return false }
+        if context.routing.access(to: request.key).isLogged {
+            return request.operation.carriesElements
+        }
+        guard context.isOrdered(request.key), replicas.primaries > 1, context.hasMajority(replicas),
+            replicas.primaryPlace(of: node) != nil
+        else { return false }
+        return request.kind == .step
+            ? request.operation.transactionStep?.kind == .commit(record: nil)
+            : request.kind == .stateDependent
+                || request.isOrderedAssignment(among: replicas, context)
+    }
+
+    /// The lane of a write whose outcome a retry can learn, if `node` owes its reply; nil for any
+    /// node.
+    func laneOfTicketed(_ responseID: UInt64, at node: NodeNumber?, _ queues: inout KeyQueues)
+        -> LaneID?
+    {
+        let entry = requests.look(responseID & ~ForwardRequest.noTouch) { forward -> EntryID? in
+            guard let forward, forward.ticket != nil, let last = forward.last,
+                last.node == node ?? last.node
+            else { return nil }
+            return forward.entry
+        }
+        return entry.map { queues[$0].lane }
+    }
+
+    /// Takes the writes with tickets out of a batch whose coordinator is silent. Any of them may
+    /// have run, so the commands before the last must not, and the reads after it start again.
+    mutating func takeTicketed(
+        from lane: LaneID, _ queues: inout KeyQueues, _ replies: inout Replies,
+        _ context: inout ShardContext
+    )
+        -> (taken: [(PendingCommand, Doubt.Subject, mayRun: Bool)], hasBatchEnded: Bool)
+    {
+        let (ids, nowNs) = (queues.commands(in: lane), context.now.monotonicNs)
+        let ticketed = ids.filter { laneOfTicketed(queues[$0].forward, at: nil, &queues) != nil }
+        let others =
+            ids.filter {
+                isInFlight(queues[$0].forward) && queues[$0].command.request.operation.kind != .read
+            }.count - ticketed.count
+        let (passed, last) = (
+            queues[lane].batch.passedSequence,
+            ticketed.map { queues[$0].command.sequence }.max() ?? 0
+        )
+        var taken: [(PendingCommand, Doubt.Subject, mayRun: Bool)] = []
+        for id in ids {
+            let (command, number) = (queues[id].command, queues[id].forward)
+            let (wasInFlight, isRead) = (
+                isInFlight(number), command.request.operation.kind == .read
+            )
+            let ticket = wasInFlight ? requests.update(number) { $0.ticket.take() } ?? nil : nil
+            guard ticket != nil || isRead || !wasInFlight else { continue }
+            if wasInFlight {
+                stopWaiting(for: number, nowNs: nowNs)
+                queues[batchOf: lane].inFlightCount -= 1
+            }
+            if let ticket {
+                branchHosts.forget(command.request)
+                let subject = Doubt.Subject.forward(
+                    ticket, endsNs: requests[number]?.endsNs ?? nowNs)
+                taken.append(
+                    (dequeue(id, &queues), subject, others == 0 && command.sequence > passed))
+            } else if command.sequence < last {
+                rejectAsOvertaken(dequeue(id, &queues).request.origin, &replies, &context)
+            } else if wasInFlight {
+                renumber(number, of: id, &queues)
+            }
+        }
+        (queues[batchOf: lane].passedSequence, queues[batchOf: lane].openPass) = (
+            max(passed, last), nil
+        )
+        return (taken, laneIfBatchHasEnded(lane, &queues) != nil)
     }
 
     // MARK: Responses
@@ -209,17 +294,15 @@ extension Forwarding {
             renumber(number, of: id, &queues)
             return recall(id, &queues, &replies, &context)
         }
-        var parser = ReplyParser.betweenNodes
-        parser.append(bytes)
-        let origin = queues[id].command.request.origin
-        if case .reply(let reply) = parser.next() {
-            if queues[id].command.request.isTransactionStep {
-                branchHosts.note(reply, to: queues[id].command.request, from: node, nowNs: nowNs)
-            }
-            replies.respond(to: origin, reply.withOutcomes, &context)
-        } else {
-            replies.respond(
-                to: origin, .error("ERR", .unknown, "a peer's response was malformed"), &context)
+        let reply = Reply(betweenNodes: bytes)
+        if queues[id].command.request.isTransactionStep {
+            branchHosts.note(reply, to: queues[id].command.request, from: node, nowNs: nowNs)
+        }
+        replies.respond(to: queues[id].command.request.origin, reply, &context)
+        if bytes.count > Receipts.keptReplySizeMax,
+            requests.look(number, { $0?.ticket != nil }) || queues[id].command.request.ticket != nil
+        {
+            replies.notices.post(.releaseReceipts(queues[id].command.request.key), &context)
         }
         queues[batchOf: queues[id].lane].coordinator = node
         return leaveBatch(id, mayHaveRun: true, &queues, &replies, &context)
@@ -248,14 +331,11 @@ extension Forwarding {
         _ logs: inout PartitionLogs, _ queues: inout KeyQueues, _ context: inout ShardContext
     ) -> EntryID? {
         let (number, nowNs) = (responseID & ~ForwardRequest.noTouch, context.now.monotonicNs)
-        if refusal == nil, requests.look(number, { $0?.inquest?.coordinator == node }) {
-            _ = requests.update(number) { $0.inquest?.isLost = true }
-            inquire(number, &queues, &context)
-            return nil
-        }
         // A late or repeated refusal.
         guard var forward = requests[number], let sentNs = forward.remove(node) else { return nil }
-        forward.inquest = nil
+        if let ticket = forward.ticket.take() {
+            tickets.close(ticket, of: queues[forward.entry].command.request.key)
+        }
         latencies.noteResponse(node, askedNs: nil, nowNs: nowNs)
         let (id, lane) = (forward.entry, queues[forward.entry].lane)
         let command = queues[id].command
@@ -264,7 +344,9 @@ extension Forwarding {
             forward.isLost = false
         }
         // A transaction's keys stay locked meanwhile, and a late decision cannot undo another.
-        if command.request.operation.isDecision { forward.endsNs = nowNs }
+        if command.request.operation.isDecision || command.request.isRecovery {
+            forward.endsNs = nowNs
+        }
         if injected(.forwardsTwice) { forward.isLost = false }
         if !forward.isInFlight {
             // The node's clock was not known well, or this node's topology was too old.
@@ -277,7 +359,7 @@ extension Forwarding {
                 let ms = context.settings.extensionMs
                 queues.extendTimeouts(
                     in: lane, by: context.isGlobal(command.request.key) ? 4 * ms : ms, context.now)
-            } else if refusal == .late || refusal == .fenced, command.outlastsStall(context.now),
+            } else if refusal == .late, command.outlastsStall(context.now),
                 nowNs >= sentNs + StalledPeers.silenceNs
             {
                 // The node has stalled, and may be the only one that can run it later.
@@ -440,7 +522,9 @@ extension Forwarding {
     /// Takes a command out of its lane, with what is kept here about it.
     @inline(__always)
     mutating func dequeue(_ id: EntryID, _ queues: inout KeyQueues) -> PendingCommand {
-        if queues[id].forward != 0 { discard(queues[id].forward) }
+        if queues[id].forward != 0 {
+            discard(queues[id].forward, on: queues[id].command.request.key)
+        }
         return queues.remove(id)
     }
 }

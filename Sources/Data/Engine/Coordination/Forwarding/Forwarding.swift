@@ -1,4 +1,6 @@
 internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRecords
 internal import MartletReplication
 
 /// The commands of a lane that were forwarded together: to one node, in one pass, and so in frames
@@ -27,6 +29,7 @@ struct Forwarding: Sendable {
     var lastSequence: UInt64 = 0
     var received = ReceivedSequences()
     var branchHosts = BranchHosts()
+    var tickets = Tickets()
     /// No received write may start after this.
     var latestBeginNs: UInt64 = 0
 
@@ -41,15 +44,16 @@ struct Forwarding: Sendable {
     }
 
     /// The command is leaving its queue.
-    mutating func discard(_ id: UInt64) {
+    mutating func discard(_ id: UInt64, on key: ObjectKey) {
         let request = requests.remove(id)
         invariant(request?.isInFlight == false, "a command has left while in flight")
+        if let ticket = request?.ticket { tickets.close(ticket, of: key) }
     }
 
     /// Stops waiting for the request's responses. Nodes that owe one count as slow.
     mutating func stopWaiting(for id: UInt64, nowNs: UInt64) {
         let owing = requests.update(id) { request in
-            (request.isLost, request.inquest) = (false, nil)
+            request.isLost = false
             return (request.last.take(), request.earlier.take())
         }
         if let last = owing?.0 {

@@ -67,6 +67,8 @@ struct BatchRound: InFlight {
     var batch: UInt64 = 0
     /// By index in `peers`.
     var awaited: PlaceSet
+    /// What its locks promise, once it is sent; zero for nothing.
+    var ballot = Ballot.zero
     var isSent = false
     /// Only a commit goes on after that, until every peer has responded.
     var isAnswered = false

@@ -18,12 +18,20 @@ extension Coordination {
             command.sequence = lastSequence
             start(command, &store, &context)
         }
-        for index in batchRounds.unsent.indices { send(batch: batchRounds.unsent[index], &context) }
+        for index in batchRounds.unsent.indices {
+            send(batch: batchRounds.unsent[index], &store, &context)
+        }
         batchRounds.unsent.removeAll(keepingCapacity: true)
     }
 
-    private mutating func send(batch id: UInt64, _ context: inout ShardContext) {
-        _ = batchRounds.rounds.update(id) { $0.isSent = true }
+    private mutating func send(
+        batch id: UInt64, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        _ = batchRounds.rounds.update(id) { round in
+            round.isSent = true
+            guard case .lock = round.terms.action, context.routing.usesBallots else { return }
+            round.ballot = store.acceptor.promises.draw(above: .zero, &context)
+        }
         guard let round = batchRounds.rounds[id] else { return }
         let nowNs = context.now.monotonicNs
         if round.wantsDurability || context.settings.acknowledgesDurable, round.size > 0 {
@@ -41,10 +49,10 @@ extension Coordination {
                 let slowNs = reads.latencies.noteRequest(to: node, nowNs: nowNs)
                 let dueNs = context.atLeastATick(nowNs + 2 * slowNs)
                 _ = batchRounds.rounds.update(id) { $0.dueNs = min($0.dueNs, dueNs) }
-            case .lock(let claim, _):
+            case .lock(let claim, _, _):
                 let sinceNs = forwarding.clocks.leastNs(
                     node, atNs: max(1, round.startedNs), nowNs: nowNs)
-                action = .lock(claim, sinceNs: sinceNs)
+                action = .lock(claim, sinceNs: sinceNs, round.ballot)
             case .prepare: hold = .none
             case .commit: break
             }
@@ -114,7 +122,7 @@ extension Coordination {
             }
             let fingerprint = round.items[index].fingerprint
             guard store.withObject(handle, { $0.fingerprint == fingerprint }),
-                run(member, of: id, on: handle, &store, &context)
+                run(member, of: id, at: round.ballot, on: handle, &store, &context)
             else {
                 leave(member, of: id, isAnswered: false, &store, &context)
                 continue
@@ -127,7 +135,7 @@ extension Coordination {
     /// Runs a read or a `begin` on the copy that the peers have too. Returns false if it may not.
     @inline(__always)
     private mutating func run(
-        _ member: BatchRound.Member, of id: UInt64, on handle: CacheHandle,
+        _ member: BatchRound.Member, of id: UInt64, at ballot: Ballot, on handle: CacheHandle,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         let key = member.command.request.key
@@ -136,8 +144,14 @@ extension Coordination {
             evaluate(member.command, on: handle, member.replicas, &store, &context)
             return true
         }
-        guard hasOwnLock(ofRound: id, on: key) else { return false }
-        let grant = FullGrant(heldLocks: Self.locks(of: member, id))
+        guard hasOwnLock(ofRound: id, on: key),
+            ballot.isZero || store.promise(ballot, for: handle, &context)
+        else { return false }
+        var locks = Self.locks(of: member, id)
+        locks.isProposing =
+            ballot.isZero || locksMajority(member.command.request, member.replicas, context)
+        if locks.isProposing { locks.ballot = ballot }
+        let grant = FullGrant(heldLocks: locks)
         if !participant.beginBranch(for: member.command, handle, grant, &replies, &store, &context)
         {
             release(grant.heldLocks, on: key, &store, &context)

@@ -43,7 +43,9 @@ extension Coordination {
         context.effects.append(
             .answer(
                 requester.link, .batchServed(id: requester.id, declined: declined),
-                after: context.batches.left(of: Hold(batch: lastBatch, isDurable: isDurable))))
+                after: store.acceptor.promises.covering(
+                    context.batches.left(of: Hold(batch: lastBatch, isDurable: isDurable)), context)
+            ))
     }
 
     /// Returns false if it declines the key.
@@ -62,15 +64,17 @@ extension Coordination {
                     || !store.hints.delaysRead(of: key, by: requester.node, context),
                 ReplicaService.refusal(ofCheckBy: owner, handle, &lockService, &store, &context)
                     == nil,
-                !store.isCorrupt(handle), !store.mayHaveChanged(handle, sinceNs: sinceNs, &context)
+                !store.acceptor.contains(key), !store.isCorrupt(handle),
+                !store.mayHaveChanged(handle, sinceNs: sinceNs, &context)
             else { return false }
             return Self.isSame(handle, as: item, &store, &context)
-        case .lock(let claim, let sinceNs):
+        case .lock(let claim, let sinceNs, let ballot):
             var isSame = Self.isSame(handle, as: item, &store, &context)
             if injected(.locksDifferingCopy) { isSame = true }
             guard isSame, context.routing.canReach(requester.node), !lockService.isFull,
                 isFree(key, handle, &store, &context),
-                !lockService.intents.wasDropped(on: key, sinceNs: sinceNs)
+                !lockService.intents.wasDropped(on: key, sinceNs: sinceNs),
+                ballot.isZero || store.promise(ballot, for: handle, &context)
             else { return false }
             let check = KeyLocks.Check(
                 node: requester.node, fingerprint: item.fingerprint, header: requester.header)

@@ -130,6 +130,7 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Bool {
         !lockService.intents.contains(key) && !proposals.table.contains(key)
+            && !store.acceptor.contains(key)
             && lastWrites.overwrite(of: handle) == 0 && !store.isCorrupt(handle)
             && !store.hasMergedRemoteValue(handle)
             && !(store.hasLaggingKeys && store.mayLackWrite(of: key, context))

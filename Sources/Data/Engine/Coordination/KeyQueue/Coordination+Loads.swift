@@ -99,7 +99,7 @@ extension Coordination {
                 &context)
         case .check where waiter.deadlineNs <= context.now.monotonicNs: timeOut(waiter, &context)
         // A late write is applied, since the costly part is done.
-        case .write, .check, .cellQuery, .proposal, .inquiry, .probe:
+        case .write, .check, .cellQuery, .proposal, .chosen, .probe:
             serveLoaded(waiter.work, handle, &store, &context)
         case .copy(let id, let node, let record, let fetches):
             // A long copy must not be lost because its read has timed out.
@@ -184,7 +184,7 @@ extension Coordination {
         case .queue(let queue):
             if queues[queue].state == .loading(token) { interruptLanes(of: queue, &context) }
         case .supersede(let overwrite): undo(overwrite.round, isDropped: isFlush, &context)
-        case .write, .check, .cellQuery, .proposal, .inquiry, .probe, .copy, .logged:
+        case .write, .check, .cellQuery, .proposal, .chosen, .probe, .copy, .logged:
             reject(work, .epoch, &context)
         }
     }
@@ -201,8 +201,10 @@ extension Coordination {
         case .queue: fatalError("a queue's commands are rejected one by one")
         case .write(let write): context.refuse(write.id, refusal, write.link)
         case .proposal(let proposal): context.refuse(proposal.id, refusal, proposal.link)
-        case .check(let link, let id, _, _), .cellQuery(let link, let id, _),
-            .inquiry(let link, let id, _), .probe(let link, let id):
+        case .check(let check): context.refuse(check.id, refusal, check.link)
+        // The intent is finished later.
+        case .chosen: break
+        case .cellQuery(let link, let id, _), .probe(let link, let id):
             context.refuse(id, refusal, link)
         case .copy(let id, let node, _, _): notices.post(.copyFailed(read: id, node), &context)
         case .logged(let write): logs.finish(write, isApplied: false, &queues, &context)

@@ -14,6 +14,11 @@ extension Coordination {
         let (lane, deadlineNs) = (queues[id].lane, queues[id].command.deadlineNs)
         let (wait, queue) = (queues[lane].wait, queues[lane].queue)
         if forwarding.isInFlight(queues[id].forward) {
+            if deadlineNs <= context.now.monotonicNs,
+                forwarding.laneOfTicketed(queues[id].forward, at: nil, &queues) != nil
+            {
+                return doubtBatch(of: lane, &store, &context)
+            }
             guard let lane = forwarding.expireForward(id, &queues, &replies, &context) else {
                 return
             }
@@ -96,7 +101,7 @@ extension Coordination {
                 if isServed { for node in round.awaitedNodes { context.noteTimeout(of: node) } }
                 let shortfall = isServed ? round.quorum.shortfall : nil
                 rejectRead(command, shortfall, round.replicas, &context)
-            } else if proposals.table.contains(request.key) {
+            } else if proposals.table.contains(request.key) || context.routing.usesBallots {
                 rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
             } else {
                 replies.rejectUnasked(command, mayHaveRun: true, &context)
@@ -104,6 +109,8 @@ extension Coordination {
 
         case .forwardedBatch, .line(.ownWrite), .line(.quorum):
             replies.rejectUnasked(command, mayHaveRun: false, &context)
+        case .line(.doubt):
+            rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
         case .line(.retry) where replies.failedWrites.awaitsProbe(request, &context):
             rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
         case .line(.retry)

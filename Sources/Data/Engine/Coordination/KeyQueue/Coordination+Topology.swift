@@ -25,7 +25,13 @@ extension Coordination {
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         dissolveBatches(&store, &context)
-        if change.isFlush { backlog.discardWrites() }
+        if change.isFlush {
+            backlog.discardWrites()
+            giveUpDoubts(&store, &context)
+            for id in queues.allLanes.flatMap(queues.commands(in:)) {
+                queues.update(id) { $0.expireIfTicketed() }
+            }
+        }
 
         forwarding.forgetRefusals()
         interruptBranches(change, &store, &context)
@@ -67,6 +73,7 @@ extension Coordination {
     /// Puts a command whose round was undone ahead of those that its connection has sent since.
     private mutating func requeue(_ command: PendingCommand, _ context: inout ShardContext) {
         var command = command
+        command.request.expireIfTicketed()
         command.request.classify(&context)
         if command.request.kind == .stateDependent { command.lock.need = .none }
         let lane = queues.lane(for: command.request) ?? queues.openLane(for: command.request)
@@ -130,4 +137,9 @@ extension Coordination {
         ownWrites.formIntersection(writes.unanswered)
         wake(.ownWrite, &store, &context)
     }
+}
+
+extension Request {
+    /// A retry may have answered its client, and a flush removes the receipt that says so.
+    fileprivate mutating func expireIfTicketed() { if ticket != nil { beginByNs = 0 } }
 }

@@ -56,11 +56,17 @@ struct KeyLane: Sendable {
         }
     }
 
+    /// Commands that others wait for must not wait behind those.
+    enum Purpose: Sendable {
+        case commands
+        /// Of transactions that have their lock.
+        case steps
+        case recoveries
+    }
+
     let queue: QueueID
     let source: RequestSource
-    /// Whether it is for the steps of transactions that have their lock. They must not wait behind
-    /// commands that wait for that lock.
-    let isExempt: Bool
+    let purpose: Purpose
     var commands = SlabList<QueueEntry>()
     var wait = Wait.nothing
     /// Commands up to this sequence number are *cleared*: they have passed the epoch gate and
@@ -80,6 +86,8 @@ enum Line: Hashable, Sendable {
     /// The connection's last write, which this node made before it ceased to be a primary or ran
     /// out of disk space.
     case ownWrite
+    /// The outcome of earlier commands: see `Doubts`.
+    case doubt
     /// The end of the topology change that has interrupted the lane.
     case restart
     /// The election, a lock or room in the log of the partition that begins with this slot.

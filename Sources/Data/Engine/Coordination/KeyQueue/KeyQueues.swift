@@ -83,16 +83,16 @@ struct KeyQueues: Sendable {
     @inline(__always)
     func lane(for request: Request) -> LaneID? {
         guard let queue = queue(of: request.key) else { return nil }
-        let (source, isExempt) = (request.origin.source, Self.isExempt(request))
+        let (source, purpose) = (request.origin.source, Self.purpose(of: request))
         return laneIndex.first(hash: Self.hash(queue, source)) {
-            lanes[$0].queue == queue && lanes[$0].source == source && lanes[$0].isExempt == isExempt
+            lanes[$0].queue == queue && lanes[$0].source == source && lanes[$0].purpose == purpose
         }
     }
 
     @inline(__always)
-    private static func isExempt(_ request: Request) -> Bool {
-        if injected(.queuesStepsBehindWaiters) { return false }
-        return request.kind == .step
+    private static func purpose(of request: Request) -> KeyLane.Purpose {
+        if injected(.queuesStepsBehindWaiters), request.kind == .step { return .commands }
+        return request.kind == .step ? .steps : request.isRecovery ? .recoveries : .commands
     }
 
     /// All lanes, in the order in which their heads arrived. Scans the slab.
@@ -136,7 +136,7 @@ struct KeyQueues: Sendable {
         let queue = queue(of: request.key) ?? openQueue(request.key)
         let source = request.origin.source
         let lane = lanes.insert(
-            KeyLane(queue: queue, source: source, isExempt: Self.isExempt(request)))
+            KeyLane(queue: queue, source: source, purpose: Self.purpose(of: request)))
         laneIndex.insert(lane, hash: Self.hash(queue, source))
         queues[queue].laneCount += 1
         return lane

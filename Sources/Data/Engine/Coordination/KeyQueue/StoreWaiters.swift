@@ -22,6 +22,17 @@ struct StoreWaiters: Sendable {
         var fetches: UInt8 = 0
     }
 
+    /// A digest check, or the one that the grant of a lock includes.
+    struct PeerCheck: Sendable {
+        let link: LinkID
+        let id: UInt64
+        let fingerprint: UInt64
+        /// Unless 0, an object that has changed since then counts as different.
+        var sinceNs: UInt64 = 0
+        /// What the response promises; zero for nothing.
+        var ballot = Ballot.zero
+    }
+
     struct PeerProposal: Sendable {
         let link: LinkID
         let id: UInt64
@@ -35,10 +46,11 @@ struct StoreWaiters: Sendable {
         /// Its commands have their own timers.
         case queue(QueueID)
         case write(PeerWrite)
-        case check(LinkID, id: UInt64, fingerprint: UInt64, sinceNs: UInt64 = 0)
+        case check(PeerCheck)
         case cellQuery(LinkID, id: UInt64, query: [UInt8])
         indirect case proposal(PeerProposal)
-        indirect case inquiry(LinkID, id: UInt64, Inquiry)
+        /// The notice of an intent.
+        case chosen(Ballot)
         case probe(LinkID, id: UInt64)
         /// A replica's response to a read, which waits for the cells that this replica lacks.
         case copy(read: UInt64, from: NodeNumber, record: [UInt8], fetches: UInt8)
@@ -86,7 +98,7 @@ struct StoreWaiters: Sendable {
         let token = WaiterToken(owner: .coordination, number: number)
         var waiter = LoadWaiter(token: token, bytes: bytes, awaitsRepair: true, sinceNs: nowNs)
         // Two replicas that repair their copies from each other must not wait for each other.
-        if case .check(_, let id, _, _) = work, BackgroundRequestKind(of: id) != nil {
+        if case .check(let check) = work, BackgroundRequestKind(of: check.id) != nil {
             waiter.awaitsRepair = false
         }
         if case .cellQuery = work { waiter.awaitsRepair = false }

@@ -24,6 +24,7 @@ extension Coordination {
     ) -> Bool {
         context.usesMajorities(replicas)
             && (context.isOrdered(request.key) || request.operation.alwaysLocks
+                || request.isRecovery
                 || context.routing.isFollowing && request.kind == .begin)
     }
 
@@ -39,12 +40,17 @@ extension Coordination {
         for command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> RoundLocks? {
         if locksMajority(command.request, replicas, context) {
-            return planMajority(for: command, replicas, asFitAs: .stalled, &context)
+            var locks = planMajority(for: command, replicas, asFitAs: .stalled, &context)
+            locks?.isProposing = true
+            locks?.needsBallot = context.routing.usesBallots
+            return locks
         }
         var wantsMajority = context.usesMajorities(replicas)
         if injected(.locksAvailableKeysAlone) { wantsMajority = false }
-        let majority =
+        var majority =
             wantsMajority ? planMajority(for: command, replicas, asFitAs: .noSpace, &context) : nil
+        // The key's other writes do not wait for intents, so it has none.
+        majority?.isProposing = !context.routing.usesBallots
         return majority ?? RoundLocks(aloneAmong: replicas, for: command, context.now)
     }
 
@@ -171,7 +177,10 @@ extension Coordination {
             command.lock.need = .waived
             return evaluate(command, on: handle, replicas, &store, &context)
         }
-        let required = max(replicas.primaries / 2 + 1, 2)
+        let required =
+            max(
+                replicas.primaries / 2 + 1, 2,
+                command.request.consistency.bounded(by: replicas.primaries).r)
         let peers = context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(
             command.lock.avoided)
         let error = CoordinationError.unreachable(
@@ -227,6 +236,16 @@ extension Coordination {
                 result.locksAll || !request.operation.mayBeRedundant,
                 result.hasMajority || request.operation.kind == .blindWrite
             else { return nil }
+            if !doubts.isEmpty, awaitsDoubt(request, &context) { return nil }
+            if request.isRecovery {
+                guard !result.ballot.isZero, result.hasMajority else { return nil }
+                if let draft = draft(
+                    recovery: dequeue(id), handle, result.heldLocks, &store, &context)
+                {
+                    return draft
+                }
+                continue
+            }
             // Copies that differ need a write or a repair, even if the command changes nothing.
             var scope = EvaluationScope(hasSeenAll: result.isComplete && isReplicated)
             var evaluation = Evaluator.evaluate(

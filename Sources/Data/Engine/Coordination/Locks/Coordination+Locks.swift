@@ -12,6 +12,9 @@ struct HeldLocks: Sendable {
     let replicas: ReplicaSet
     let places: PlaceSet
     var isOfMajority = false
+    /// See `RoundLocks`.
+    var isProposing = false
+    var ballot = Ballot.zero
 }
 
 /// A *locking round* is a quorum read that also waits for locks (`RoundLocks`).
@@ -51,6 +54,15 @@ extension Coordination {
         at places: PlaceSet, of id: UInt64, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        _ = reads.rounds.update(id) { round in
+            // As late as possible, so that it is above the ballots of the rounds that this one has
+            // waited for.
+            guard round.locks.needsBallot, round.locks.ballot.isZero,
+                places != round.replicas.ownPlace
+            else { return }
+            round.locks.ballot = store.acceptor.promises.draw(
+                above: store.highestBallot(of: round.handle, context), &context)
+        }
         guard let round = reads.rounds[id] else { fatalError("the read has ended") }
         let (replicas, timeoutMs) = (round.replicas, context.remainingMs(until: round.deadlineNs))
         let hold = Hold(batch: store.batch(of: round.handle), isDurable: false)
@@ -61,7 +73,8 @@ extension Coordination {
                     replicas.nodes[place], atNs: max(1, round.startedNs),
                     nowNs: context.now.monotonicNs)
                 let message = PeerMessage.lock(
-                    id: id, key: PeerKey(round.key), mode: LockMode(sinceNs: sinceNs, claim: claim),
+                    id: id, key: PeerKey(round.key),
+                    mode: LockMode(sinceNs: sinceNs, claim: claim, ballot: round.locks.ballot),
                     fingerprint: round.fingerprint, patienceMs: timeoutMs)
                 context.send(
                     message, to: replicas.nodes[place], about: replicas,
@@ -209,6 +222,8 @@ extension Coordination {
 
 extension ReadRound.Result {
     var heldLocks: HeldLocks {
-        HeldLocks(round: id, replicas: replicas, places: lockedPlaces, isOfMajority: isOfMajority)
+        HeldLocks(
+            round: id, replicas: replicas, places: lockedPlaces, isOfMajority: isOfMajority,
+            isProposing: isProposing, ballot: ballot)
     }
 }

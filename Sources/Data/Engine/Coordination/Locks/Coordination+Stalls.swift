@@ -18,11 +18,12 @@ extension Coordination {
     mutating func reviewStalls(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         guard context.now.monotonicNs >= nextReviewNs else { return }
         nextReviewNs = context.now.monotonicNs + Self.reviewNs
-        receipts.tick(nowNs: context.now.monotonicNs)
+        if !store.acceptor.isEmpty { finishIntents(&store, &context) }
         if !proposals.isEmpty { reviewProposals(&store, &context) }
         if !lockService.keyLocks.isEmpty { reviewLocks(&store, &context) }
         if reads.isAwaited { reviewMajorityRounds(&store, &context) }
         if forwarding.requests.count > 0 { reviewForwards(&store, &context) }
+        if !doubts.isEmpty { reviewDoubts(&store, &context) }
     }
 
     private mutating func reviewMajorityRounds(

@@ -25,6 +25,8 @@ struct KeyLocks: Sendable {
         let node: NodeNumber
         let fingerprint: UInt64
         let header: PeerFrameHeader
+        /// What the grant promises; zero for nothing.
+        var ballot = Ballot.zero
     }
 
     struct Lock: Sendable {

@@ -138,7 +138,7 @@ struct LockService: Sendable {
         if intents.blocks(key, isOrdered: isLocking, &context) {
             return isLocking && intents.isWorthWaiting(for: key) ? .busy : .locked
         }
-        if injected(.readsPassMajorityLocks) { return nil }
+
         // Its coordinator may lack the lock, and would read past a write that is already decided.
         let isClaimed = keyLocks.contains(on: key) {
             $0.isOfMajority && $0.isGranted && !$0.isRecovering && $0.claim?.mayWrite == true

@@ -14,8 +14,16 @@ struct RoundLocks: Sendable {
     private var deferred = PlaceSet()
     /// It has the claim, if the round is a transaction's.
     private(set) var mode = LockMode.plain(sinceNs: 0)
-    /// Whether its writes are proposals. Otherwise they are stored before they are sent.
+    /// False if it locks the coordinator alone.
     private(set) var isOfMajority = false
+    /// Whether its writes are proposals. Otherwise they are stored before they are sent.
+    var isProposing = false
+    /// Whether its grants are promises.
+    var needsBallot = false
+    /// What they promise; zero until a peer is asked.
+    var ballot = Ballot.zero
+    /// The highest intent that a replica has shown.
+    var intent: AcceptedProposal?
     /// Whether it has asked every responsive holder, and not only a majority.
     private(set) var locksAll = false
     /// Whether another transaction has had the key during the round. Its commands must then see
@@ -49,6 +57,15 @@ struct RoundLocks: Sendable {
     /// Returns false for a response that the round does not await.
     mutating func noteGrant(at place: Int) -> Bool {
         !deferred.contains(place) && awaited.remove(place)
+    }
+
+    /// A replica has promised a higher ballot than it was asked for. Returns false if another peer
+    /// was asked for the lower one, so that the round has to start again.
+    mutating func raise(to raised: Ballot, at place: Int, own: PlaceSet) -> Bool {
+        guard requested.contains(place), raised > ballot else { return true }
+        ballot = raised
+        if injected(.keepsStaleGrants) { return true }
+        return places.subtracting(deferred).subtracting(own) == PlaceSet(place)
     }
 
     /// The places that the round asks now.

@@ -15,12 +15,9 @@ struct StartupLinks: Sendable {
 
     @inline(__always) var isWaiting: Bool { untilNs ?? 0 > 0 }
 
-    /// Returns whether it is the shard's first connection.
-    mutating func noteOpened(to node: NodeNumber, nowNs: UInt64) -> Bool {
-        let isFirst = untilNs == nil
-        if isFirst { untilNs = nowNs + Self.waitNs }
+    mutating func noteOpened(to node: NodeNumber, nowNs: UInt64) {
+        if untilNs == nil { untilNs = nowNs + Self.waitNs }
         if isWaiting, !linked.contains(node) { linked.append(node) }
-        return isFirst
     }
 
     mutating func tick(nowNs: UInt64) {

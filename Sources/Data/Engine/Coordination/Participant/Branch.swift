@@ -50,6 +50,16 @@ struct Branch: InFlight {
         if !hasLaterClock { nowMs = ms }
     }
 
+    /// Gives its writes their version, which closes every intent that its locks have not shown.
+    mutating func stamp(_ context: borrowing ShardContext) {
+        guard hasWrites, !locks.ballot.isZero else { return }
+        let scope = context.scope(of: key)
+        staged.stamp(
+            .init(
+                scope: scope, ballot: locks.ballot,
+                receipts: staged.base.versions.receipts(in: scope)))
+    }
+
     /// The result of a `run` step whose operation has replied with `output`.
     func runResult(_ output: Reply, space: StepResult.Run.Space? = nil) -> StepResult.Run {
         StepResult.Run(
@@ -62,7 +72,7 @@ struct Branch: InFlight {
     var hasWrites: Bool { staged.lastDot != nil }
 
     /// Whether it has writes that no intent or decision protects from others.
-    var commitsByProposal: Bool { locks.isOfMajority && hasWrites && !isPrepared }
+    var commitsByProposal: Bool { locks.isProposing && hasWrites && !isPrepared }
 
     /// Whether the replicas that it has locked are a majority, as an only replica is.
     var hasMajority: Bool { locks.replicas.isMajority(locks.places) }

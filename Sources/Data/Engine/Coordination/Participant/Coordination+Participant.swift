@@ -56,7 +56,7 @@ extension Coordination {
                 propose(branchAt: index, for: command, handle, &store, &context)
                 break
             }
-            guard request.receipt == nil else {
+            guard request.ticket == nil else {
                 refuse(request, CoordinationError.topologyChanging, .noReceipt, &context)
                 break
             }
@@ -131,7 +131,8 @@ extension Coordination {
         branchAt index: Int, for request: Request, _ context: inout ShardContext
     ) {
         let reply = participant.branches[at: index].update {
-            $0.refusal(toPrepare: request, &context) ?? $0.prepare()
+            $0.stamp(context)
+            return $0.refusal(toPrepare: request, &context) ?? $0.prepare()
         }
         // An intent at a minority would protect nothing.
         guard participant.branches[at: index].hasMajority, !reply.isError else {

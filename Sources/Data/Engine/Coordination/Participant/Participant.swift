@@ -46,9 +46,10 @@ struct Participant: Sendable {
             return false
         }
         context.counters.branches += 1
+        let staged = store.beginStaging(handle)
         branches.add(
             Branch(
-                id: claim.id, locks: locks, staged: store.beginStaging(handle),
+                id: claim.id, locks: locks, staged: staged,
                 nowMs: context.now.wallMs, startedNs: context.now.monotonicNs,
                 expiresNs: context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000,
                 isComplete: isComplete, wantsDurability: request.consistency.dw > 0))

@@ -27,6 +27,13 @@ extension Coordination {
             return .done
         }
         guard access.isLogged else { return nil }
+        guard
+            command.request.ticket == nil || command.request.isRecovery
+                || command.request.operation.carriesElements
+        else {
+            refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
+            return .done
+        }
         if let step = logs.route(command, conditions, &queues, &replies, &store, &context) {
             return step
         }
@@ -104,6 +111,10 @@ extension Coordination {
         }
         if command.request.kind == .begin {
             beginLogged(command, staged, after: last, expiryMs: expiryMs, partition, &context)
+        } else if command.request.ticket != nil
+            || command.request.operation.carriesElements && context.routing.usesBallots
+        {
+            evaluateWithReceipt(command, &staged, after: last, partition, &store, &context)
         } else {
             evaluateLogged(command, &staged, after: last, partition, &store, &context)
             store.withEntry(handle) { $0.usedSeconds = staged.entry.usedSeconds }
@@ -128,19 +139,30 @@ extension Coordination {
         logs.holdRead(.ok, to: command, until: last, &queues, &replies, &context)
     }
 
+    /// - Parameter given: stands for its evaluation.
+    /// - Parameter finish: gets a write and its reply before they are logged, and returns the
+    ///   command.
     private mutating func evaluateLogged(
-        _ command: PendingCommand, _ staged: inout StagedObject, after last: UInt64,
-        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ command: PendingCommand, _ staged: inout StagedObject, as given: Evaluation? = nil,
+        after last: UInt64,
+        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext,
+        finish: (
+            (inout Self, inout StagedObject, inout Reply, inout ShardContext) -> PendingCommand
+        )? = nil
     ) {
-        let (request, nowMs) = (command.request, context.now.wallMs)
-        switch Evaluator.evaluate(request, onLarge: &staged.entry, &context) {
+        let (request, nowMs, arrived) = (command.request, context.now.wallMs, command)
+        var evaluation = given ?? Evaluator.evaluate(request, onLarge: &staged.entry, &context)
+        if request.isRecovery, case .reply(let reply, _) = evaluation {
+            evaluation = .write(reply, .probe)
+        }
+        switch evaluation {
         case .reply(let reply, let isFound):
             context.counters.reads += 1
             if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
             logs.holdRead(reply, to: command, until: last, &queues, &replies, &context)
         case .write(var reply, var mutation):
-            if WriteNeeds(mutation, of: request.operation).consumes,
-                replies.rejectAfterFailure(command, nil, &context)
+            if finish == nil, WriteNeeds(mutation, of: request.operation).consumes,
+                replies.rejectAfterFailure(arrived, nil, &context)
             {
                 return
             }
@@ -160,14 +182,16 @@ extension Coordination {
                     Evaluator.token(
                         of: &staged.entry, seen: seen, dot, exceptionsMax: exceptionsMax))
             }
-            if context.feed.isOn {
+            if context.feed.isOn, plain != nil || !request.isRecovery {
                 let events = KeyEvent.all(
                     of: request.operation, partOf: nil, plain,
                     existed: staged.base.isLive(nowMs: nowMs),
                     exists: staged.entry.object.isLive(nowMs: nowMs))
                 replies.noteChange(by: request, events: events, context.feed)
             }
+            let command = finish?(&self, &staged, &reply, &context) ?? arrived
             guard let index = logs.log(staged, partition, &store, &context) else {
+                if command.isLoggedPop { notices.post(.loggedPopEnded(command, .null), &context) }
                 let error =
                     staged.isCorrupt
                     ? CoordinationError.unreadable
@@ -178,11 +202,60 @@ extension Coordination {
         }
     }
 
+    /// Logs a pop with its receipt, or a retry even if it changes nothing. Whichever leader gets
+    /// the next retry then knows the outcome.
+    @inline(never)
+    private mutating func evaluateWithReceipt(
+        _ command: PendingCommand, _ staged: inout StagedObject, after last: UInt64,
+        _ partition: PartitionID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (request, versions, nowMs) = (command.request, staged.base.versions, context.now.wallMs)
+        var receipts = Receipts(decoding: versions.receipts(in: Receipts.logScope), nowMs: nowMs)
+        var verdict: Reply?
+        if let ticket = request.ticket {
+            let finding = receipts.find(
+                ticket, orIn: versions, besides: Receipts.logScope, nowMs: nowMs)
+            guard ticket.isRetry || finding == .absent else {
+                return refuse(request, CoordinationError.topologyChanging, .noReceipt, &context)
+            }
+            if ticket.isRetry {
+                verdict = receipts.verdict(
+                    on: ticket, finding, mayRun: request.operation.engineOperation == nil,
+                    watermarkMs: store.trees.whole.watermarkMs(of: partition))
+            }
+        }
+        evaluateLogged(
+            command, &staged, as: verdict.map { .write($0, .probe) }, after: last, partition,
+            &store, &context
+        ) { this, staged, reply, context in
+            var command = command
+            if case .client = request.origin {
+                command.request.ticket = this.forwarding.tickets.issue(for: request, context)
+            }
+            guard let ticket = command.request.ticket else { return command }
+            if verdict == nil {
+                receipts.record(reply, for: ticket)
+                if ticket.isRetry { reply = .array([reply]) }
+            }
+            let ballot = Ballot(
+                counter: versions[Receipts.logScope].counter + 1, node: context.routing.node)
+            staged.stamp(receipts.version(at: ballot, in: Receipts.logScope, context))
+            return command
+        }
+    }
+
     /// Call after the routing has adopted a topology.
     mutating func followLogs(_ context: inout ShardContext) {
         guard context.routing.linearizable.isUsed else { return }
         forwarding.forgetRefusals()
         wakeRetries(&context)
         logs.followTopology(&queues, &replies, &context)
+    }
+}
+
+extension PendingCommand {
+    /// Whether the leader has given it a ticket, since its client is here.
+    var isLoggedPop: Bool {
+        if case .client = request.origin { request.ticket != nil } else { false }
     }
 }

@@ -17,6 +17,8 @@ struct LeaderState: Sendable {
         /// Of a command that has written nothing; 0 for a write.
         let round: UInt64
         let deadlineNs: UInt64
+        /// Its command if that has a ticket, and so can be retried; otherwise empty.
+        let ticketed: [PendingCommand]
     }
 
     /// A key that a transaction has locked.

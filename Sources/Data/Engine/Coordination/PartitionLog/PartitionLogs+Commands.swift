@@ -70,6 +70,7 @@ extension PartitionLogs {
             return request.kind == .begin && !step.id.isLinearizable
                 ? TransactionStep.needsLog : nil
         case nil, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .version, .idleTime,
+            .settle,
             .fencingToken, .optimisticRead:
             return nil
         }

@@ -114,7 +114,8 @@ extension PartitionLogs {
         (all[index].candidate, all[index].leader) = (nil, nil)
         all[index].choice.avoid(context.routing.node, untilNs: context.now.monotonicNs + forNs)
         activate(partition)
-        wakeLog(partition, &queues, &context)
+        // After the pops that are now in doubt have been noticed.
+        defer { wakeLog(partition, &queues, &context) }
         guard let state = all[index].state.take() else { return }
         lockCount -= state.locks.count
         for held in state.replies { abandon(held, &replies, &context) }
@@ -131,7 +132,14 @@ extension PartitionLogs {
         if held.round > 0, case .peer(let link, let id) = held.origin {
             return context.refuse(id, .notReplica, link)
         }
-        if held.round == 0 {
+        if let command = held.ticketed.first, !command.request.isRecovery {
+            guard !command.isLoggedPop else {
+                return notices.post(.loggedPopEnded(command, nil), &context)
+            }
+            replies.emitChange(of: held.origin, hasFailed: true, after: .none, &context)
+            return replies.refuse(command.request, CoordinationError.abandoned, .fenced, &context)
+        }
+        if held.round == 0, held.ticketed.isEmpty {
             replies.failedWrites.noteFailure(
                 of: FailedWrites.subject(held.position, nil), nowNs: context.now.monotonicNs)
         }

@@ -76,7 +76,8 @@ extension PartitionLogs {
             .init(
                 origin: command.request.origin, position: command.request.key.position,
                 reply: reply,
-                index: index, round: round, deadlineNs: context.atLeastATick(command.deadlineNs)))
+                index: index, round: round, deadlineNs: context.atLeastATick(command.deadlineNs),
+                ticketed: round == 0 && command.request.ticket != nil ? [command] : []))
     }
 
     /// Holds the reply of a command that has written nothing. A quorum must also confirm that no
@@ -114,6 +115,9 @@ extension PartitionLogs {
             // Scans and backups read the disk.
             let hold = held.round == 0 ? context.batches.holdForStores : .none
             replies.respond(to: held.origin, held.reply, after: hold, &context)
+            for command in held.ticketed where command.isLoggedPop {
+                notices.post(.loggedPopEnded(command, held.reply), &context)
+            }
             if case .probe = held.origin, queues.first(in: .retry) != nil {
                 notices.post(.wake(.retry), &context)
             }

@@ -251,10 +251,11 @@ extension PeerMessage {
     fileprivate var orderedKey: PeerKey? {
         switch self {
         case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _, _),
-            .lock(_, let key, _, _, _), .unlock(_, let key), .intent(_, let key, _, _, _),
+            .lock(_, let key, _, _, _), .unlock(_, let key), .chosen(let key, _),
+            .intent(_, let key, _, _, _),
             .propose(_, let key, _):
             key
-        case .hint, .handoff, .hintsWanted, .tree, .epochWanted, .inquiry, .probe, .found,
+        case .hint, .handoff, .hintsWanted, .tree, .epochWanted, .inquiry, .probe, .shown, .outbid,
             .cellsWanted, .wait, .bound, .log, .batch, .batchServed,
             .forward, .execute, .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold,
             .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:

@@ -28,13 +28,14 @@ extension Coordination {
     /// other coordinator is likely to be writing the key.
     @inline(__always)
     mutating func mayProposeAtOnce(
-        _ key: ObjectKey, _ replicas: ReplicaSet, _ context: inout ShardContext
+        _ key: ObjectKey, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) -> Bool {
         var isEnough = replicas.isAnyPairMajority
         if injected(.proposesWithoutLocks) { isEnough = true }
         guard isEnough, !collisions.contended.contains(key, context.now),
             !lockService.keyLocks.contains(key), !lockService.intents.contains(key),
-            !participant.branches.contains(key)
+            !participant.branches.contains(key), !store.acceptor.contains(key)
         else { return false }
         return queues.queue(of: key).flatMap { reads.round(of: queues[$0].state) }?.locks.isLocking
             != true
@@ -49,12 +50,14 @@ extension Coordination {
     ) -> Evaluation? {
         let (key, operation) = (command.request.key, command.request.operation)
         let bounded = command.request.consistency.bounded(by: replicas.primaries)
-        // A pop whose outcome is unknown has lost its element.
-        guard !operation.removesData, command.lock.need == .none, max(bounded.r, bounded.pr) <= 2,
+        // Without ballots, a pop whose outcome is unknown has lost its element.
+        let mayConsume = context.routing.usesBallots
+        guard mayConsume || !operation.removesData, !command.request.isRecovery,
+            command.lock.need == .none, max(bounded.r, bounded.pr) <= 2,
             replicas.isAnyPairMajority, locksMajority(command.request, replicas, context),
             !store.withEntry(handle, { $0.isShared(context.now) }),
             areAllResponding(replicas, &context),
-            !context.isGlobal(key), mayProposeAtOnce(key, replicas, &context),
+            !context.isGlobal(key), mayProposeAtOnce(key, replicas, &store, &context),
             isSettled(key, handle, &store, &context),
             // One locking round serves all the commands that wait.
             queues.queue(of: key).map({ queues[$0].laneCount == 1 }) != false,
@@ -62,7 +65,8 @@ extension Coordination {
                 ?? (queues.queue(of: key) == nil),
             // Otherwise it may be evaluated twice, which must not take long.
             context.precomputed.isEmpty,
-            operation.payloadSize > 0 || store.withEntry(handle, { $0.spill == nil })
+            operation.payloadSize > 0 || operation.carriesElements
+                || store.withEntry(handle, { $0.spill == nil })
         else { return nil }
         // A command that seems to change nothing takes the locks, and finds out.
         let evaluation = Evaluator.evaluate(
@@ -70,7 +74,7 @@ extension Coordination {
         )
         // Other commands show only now that they take elements, as `XREADGROUP` does.
         guard case .write(_, .plain(let mutation)) = evaluation,
-            !WriteNeeds(.plain(mutation), of: operation).consumes
+            mayConsume || !WriteNeeds(.plain(mutation), of: operation).consumes
         else { return nil }
         return evaluation
     }
@@ -95,7 +99,11 @@ extension Coordination {
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (command, evaluation) = evaluated
-        let locks = HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
+        var locks = HeldLocks(round: 0, replicas: replicas, places: replicas.ownPlace)
+        if context.routing.usesBallots {
+            let ballot = store.acceptor.promises.draw(above: .zero, &context)
+            locks.ballot = store.promise(atLeast: ballot, for: handle, &context)
+        }
         guard var draft = draft(evaluation, for: command, handle, locks, &store, &context) else {
             return
         }
@@ -118,27 +126,114 @@ extension Coordination {
             perform(evaluation, for: command, handle, replicas, &store, &context)
             return nil
         }
-        let consistency = command.request.consistency.withMajorities(of: replicas)
         let needs = WriteNeeds(.plain(mutation), of: command.request.operation)
         let size = needs.isPartial ? store.withObject(handle) { $0.payloadSize } : 0
         guard mayPropose(command, needs, size: size, replicas, &context) else { return nil }
         store.settleStamps(handle: handle, &context)
         if context.feed.isOn { store.noticeExpiry(of: handle, &context) }
-        let index = proposals.table.insert(
-            Proposal(
-                staged: store.beginStaging(handle), handle: handle, first: command,
-                votes: Votes(replicas, locked: locks.places, needsLock: false),
-                lockRound: locks.round), for: command.request.key)
-        stage(mutation, needs, of: command.request, inProposalAt: index, &store, &context)
-        if command.request.receipt != nil {
-            proposals.table.values[index].add(reply, to: command.request)
+        var draft = beginDraft(for: command, handle, locks, &store, &context)
+        guard mayRun(command.request, inProposalAt: draft.index, &context) else {
+            return cancel(draft, &store)
         }
+        stage(mutation, needs, of: command.request, inProposalAt: draft.index, &store, &context)
+        draft.recipients.reply = proposals.table.values[draft.index].record(
+            reply, of: command.request)
+        return draft
+    }
+
+    /// Begins a proposal with a retry or a `Settlement`. Returns nil after rejecting it instead.
+    mutating func draft(
+        recovery command: PendingCommand, _ handle: CacheHandle, _ locks: HeldLocks,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Draft? {
+        store.settleStamps(handle: handle, &context)
+        var draft = beginDraft(for: command, handle, locks, &store, &context)
+        guard let reply = recover(command, in: draft, &store, &context) else {
+            return cancel(draft, &store)
+        }
+        draft.recipients.reply = reply
+        let index = draft.index
+        var isNeeded = true
+        if injected(.retryRepliesAtOnce) { isNeeded = proposals.table.values[index].writeCount > 0 }
+        guard isNeeded else {
+            respond(to: command.request.origin, reply, &context)
+            return cancel(draft, &store)
+        }
+        return draft
+    }
+
+    /// Begins a proposal that changes nothing yet.
+    @inline(__always)
+    mutating func beginDraft(
+        for command: PendingCommand, _ handle: CacheHandle, _ locks: HeldLocks,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Draft {
+        let proposal = Proposal(
+            store.beginStaging(handle), handle, first: command, locks, needsLock: false, context)
         return Draft(
-            index: index, replicas: replicas,
+            index: proposals.table.insert(proposal, for: command.request.key),
+            replicas: locks.replicas,
             recipients: .init(
-                origin: command.request.origin, reply: reply, arrivedNs: command.arrivedNs),
-            consistency: consistency, deadlineNs: command.deadlineNs,
+                origin: command.request.origin, reply: .null, arrivedNs: command.arrivedNs),
+            consistency: command.request.consistency.withMajorities(of: locks.replicas),
+            deadlineNs: command.deadlineNs,
             payloadSize: command.request.operation.payloadSize)
+    }
+
+    private mutating func cancel(_ draft: Draft, _ store: inout ReplicaStore) -> Draft? {
+        store.endStaging(proposals.table.remove(at: draft.index).staged, mayBeMerged: false)
+        return nil
+    }
+
+    /// Returns false after refusing the first attempt of a ticket that may have run, or was given
+    /// up.
+    @inline(__always)
+    private mutating func mayRun(
+        _ request: Request, inProposalAt index: Int, _ context: inout ShardContext
+    ) -> Bool {
+        guard let ticket = request.ticket,
+            proposals.table.values[index].update({
+                $0.terms == nil || $0.find(ticket, context) != .absent
+            })
+        else { return true }
+        refuse(request, CoordinationError.topologyChanging, .noReceipt, &context)
+        return false
+    }
+
+    /// Adds a retry or a `Settlement` to the draft, and returns its reply: see `Doubt.verdict`. Nil
+    /// after rejecting it.
+    @inline(never)
+    private mutating func recover(
+        _ command: PendingCommand, in draft: Draft, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Reply? {
+        let (request, index) = (command.request, draft.index)
+        guard mayPropose(command, WriteNeeds(.deletion), size: 0, draft.replicas, &context) else {
+            return nil
+        }
+        if let ticket = request.ticket {
+            let (mayRun, watermarkMs) = (
+                request.mayRunAsRetry(context),
+                store.trees.whole.watermarkMs(of: draft.replicas.partition)
+            )
+            let verdict = proposals.table.values[index].update {
+                $0.receipts.verdict(
+                    on: ticket, $0.find(ticket, context), mayRun: mayRun, watermarkMs: watermarkMs)
+            }
+            if let verdict { return verdict }
+        }
+        switch Evaluator.evaluate(
+            request, onLarge: &proposals.table.values[index].staged.entry, in: EvaluationScope(),
+            &context)
+        {
+        case .reply(let reply, _):
+            return .array([proposals.table.values[index].record(reply, of: request)])
+        case .write(let reply, .plain(let mutation)):
+            let needs = WriteNeeds(.plain(mutation), of: request.operation)
+            stage(mutation, needs, of: request, inProposalAt: index, &store, &context)
+            return .array([proposals.table.values[index].record(reply, of: request)])
+        case .write: return .null
+        }
     }
 
     /// Returns false after rejecting a command whose write would fail.
@@ -148,10 +243,6 @@ extension Coordination {
         _ context: inout ShardContext
     ) -> Bool {
         if context.space.holdsBatches, replies.refuseOnFullDisk(command.request, &context) {
-            return false
-        }
-        if !command.request.mayHaveReceipt(among: replicas) {
-            refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
             return false
         }
         if context.routing.unreachedPlaces(of: replicas).isEmpty, replicas.remote == nil,
@@ -212,6 +303,13 @@ extension Coordination {
         let (index, replicas) = (draft.index, draft.replicas)
         while let id = queues[lane].commands.first, mayJoin(id, draft, round, &store, &context) {
             let request = queues[id].command.request
+            if request.isRecovery {
+                let command = dequeue(id)
+                if let reply = recover(command, in: draft, &store, &context) {
+                    attach(.init(command: command, reply: reply, writes: true), to: &draft)
+                }
+                continue
+            }
             let scope = EvaluationScope(
                 hasSeenAll: round?.isComplete == true && queues.isServed(id))
             let evaluation = Evaluator.evaluate(
@@ -227,9 +325,15 @@ extension Coordination {
                     dequeue(id), WriteNeeds(.plain(mutation), of: request.operation)
                 )
                 let size = proposals.table.values[index].update { $0.staged.base.payloadSize }
-                guard mayPropose(command, needs, size: size, replicas, &context) else { continue }
+                guard mayPropose(command, needs, size: size, replicas, &context),
+                    mayRun(request, inProposalAt: index, &context)
+                else { continue }
                 stage(mutation, needs, of: request, inProposalAt: index, &store, &context)
-                attach(.init(command: command, reply: reply, writes: true), to: &draft)
+                attach(
+                    .init(
+                        command: command,
+                        reply: proposals.table.values[index].record(reply, of: request),
+                        writes: true), to: &draft)
             case .write: fatalError("a command with a causal context has joined a proposal")
             }
         }
@@ -237,9 +341,6 @@ extension Coordination {
 
     private mutating func attach(_ attached: WriteRound.Attached, to draft: inout Draft) {
         let request = attached.command.request
-        if request.receipt != nil {
-            proposals.table.values[draft.index].add(attached.reply, to: request)
-        }
         draft.deadlineNs = max(draft.deadlineNs, attached.command.deadlineNs)
         draft.payloadSize += request.operation.payloadSize + attached.reply.memorySize
         draft.recipients.attached.append(attached)
@@ -259,7 +360,8 @@ extension Coordination {
         guard request.kind == .plain || request.kind == .stateDependent && round != nil,
             operation.engineOperation == nil, queues.isCleared(id), !command.lock.isAlone,
             !isAlone, context.now.monotonicNs < command.deadlineNs,
-            replies.repeated.isEmpty, request.mayHaveReceipt(among: replicas)
+            replies.repeated.isEmpty, doubts.isEmpty || !awaitsDoubt(request, &context),
+            !request.isRecovery || round?.ballot.isZero == false && round?.hasMajority == true
         else { return false }
         // Only a round that has asked every primary for it can tell that its write is redundant.
         if operation.mayBeRedundant, round?.locksAll != true || !queues.isServed(id) {
@@ -299,6 +401,7 @@ extension Coordination {
     ) {
         let (index, replicas) = (draft.index, draft.replicas)
         store.pin(proposals.table.values[index].handle)
+        proposals.table.values[index].stamp(context)
         guard
             let record = proposals.table.values[index].update({ ReplicaStore.record(of: $0.staged) }
             ),
@@ -319,6 +422,7 @@ extension Coordination {
             record, for: command, draft.recipients, replicas, untilNs: deadlineNs, context)
         round.describe(needs, size: size, command.request, &context)
         (round.replay, round.isProposed) = (WriteRound.Replay(command, beside: writes.bytes), true)
+        if proposals.table.values[index].update({ $0.writeCount == 0 }) { round.usesReserve = true }
         let id = writes.insert(round)
         let nowNs = context.now.monotonicNs
         proposals.table.values[index].update { ($0.id, $0.startedNs) = (id, nowNs) }
@@ -330,7 +434,7 @@ extension Coordination {
         if !replicas.isMajority(peers.union(replicas.ownPlace)) {
             peers = context.routing.peers(in: replicas, asFitAs: .stalled)
         }
-        if send(proposalAt: index, to: peers, isResent: false, &context).isEmpty {
+        if send(proposalAt: index, to: peers, isResent: false, &store, &context).isEmpty {
             review(proposalAt: index, &store, &context)
         }
     }
@@ -338,7 +442,8 @@ extension Coordination {
     /// Sends the proposal to those of the places that may have it now, and returns them.
     @discardableResult
     mutating func send(
-        proposalAt index: Int, to places: PlaceSet, isResent: Bool, _ context: inout ShardContext
+        proposalAt index: Int, to places: PlaceSet, isResent: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) -> PlaceSet {
         let (id, votes) = (proposals.table.values[index].id, proposals.table.values[index].votes)
         var targets = votes.targets(among: places)
@@ -360,27 +465,13 @@ extension Coordination {
             proposals.table.values[index].lockRound, votes.needsLock, isResent
         )
 
-        let (key, receipts) = (
-            PeerKey(proposals.table.keys[index]), proposals.table.values[index].receipts
-        )
-        let (message, hold) = (
-            PeerMessage.propose(id: id, key: key, write), context.batches.holdForStores
-        )
+        write.terms = proposals.table.values[index].terms
+        let message = PeerMessage.propose(id: id, key: PeerKey(proposals.table.keys[index]), write)
+        let hold = store.acceptor.promises.covering(context.batches.holdForStores, context)
         targets.each { place in
-            let node = votes.replicas.nodes[place]
-            collisions.noteProposal(to: node, context.now)
-            guard !receipts.isEmpty else {
-                return context.send(message, to: node, about: votes.replicas, after: hold)
-            }
-            write.receipts = receipts.map { receipt in
-                var receipt = receipt
-                receipt.ticket.sinceNs = forwarding.clocks.leastNs(
-                    node, atNs: max(1, receipt.ticket.sinceNs), nowNs: context.now.monotonicNs)
-                if write.record.count > context.settings.recordSizeMax / 2 { receipt.reply = [] }
-                return receipt
-            }
+            collisions.noteProposal(to: votes.replicas.nodes[place], context.now)
             context.send(
-                .propose(id: id, key: key, write), to: node, about: votes.replicas, after: hold)
+                message, to: votes.replicas.nodes[place], about: votes.replicas, after: hold)
         }
         proposals.table.values[index].votes.noteSent(to: targets)
         return targets
@@ -401,7 +492,10 @@ extension Coordination {
         }
         for index in commands.indices { commands[index].lock.isAlone = true }
         requeue(commands, in: nil, &context)
-        if context.settings.reportsProposals { proposals.reports.append(.withdrawn(proposal.key)) }
+        if proposal.staged.isAdopted { delayLanes(of: proposal.key, &context) }
+        if context.settings.reportsProposals, proposal.writeCount > 0 {
+            proposals.reports.append(.withdrawn(proposal.key))
+        }
         end(proposal, mayBeMerged: false, &store, &context)
     }
 
@@ -423,17 +517,16 @@ extension Coordination {
             mayPropose(
                 command, branch.needs, size: branch.staged.base.payloadSize, replicas, &context)
         else { return }
+        guard request.ticket == nil || !branch.locks.ballot.isZero else {
+            return refuse(request, CoordinationError.topologyChanging, .noReceipt, &context)
+        }
         _ = participant.branches.remove(request.key)
-        var needsLock = true
-        if injected(.commitsWithoutLocks) { needsLock = false }
+
         var proposal = Proposal(
-            staged: branch.staged, handle: handle, first: command,
-            votes: Votes(replicas, locked: branch.locks.places, needsLock: needsLock),
-            lockRound: branch.locks.round)
+            branch.staged, handle, first: command, branch.locks, needsLock: true, context)
         (proposal.writeCount, proposal.needs) = (1, branch.needs)
         if context.feed.isOn { proposal.changes = [(request.origin, branch.events)] }
-        let reply = StepResult.Commit.branchStored.reply
-        if request.receipt != nil { proposal.add(reply, to: request) }
+        let reply = proposal.record(StepResult.Commit.branchStored.reply, of: request)
         let draft = Draft(
             index: proposals.table.insert(proposal, for: request.key), replicas: replicas,
             recipients: .init(
@@ -445,8 +538,6 @@ extension Coordination {
 }
 
 extension Proposal {
-    /// A larger reply is left out of its receipt.
-    private static let replySizeMax = 8 << 20
 
     fileprivate mutating func stage(
         _ mutation: Mutation, of request: Request, _ store: inout ReplicaStore,
@@ -467,25 +558,12 @@ extension Proposal {
         changes.append((request.origin, events))
     }
 
-    @inline(never)
-    fileprivate mutating func add(_ reply: Reply, to request: Request) {
-        guard let terms = request.receipt, case .peer(_, let id) = request.origin else {
-            fatalError("only a forwarded command has a receipt")
-        }
-        var bytes: [UInt8] = []
-        if reply.memorySize <= Self.replySizeMax {
-            ReplyEncoder.betweenNodes.encode(reply, into: &bytes)
-        }
-        let ticket = Ticket(
-            origin: terms.node, id: id & ~ForwardRequest.noTouch, sinceNs: terms.sentNs)
-        receipts.append(Receipt(ticket: ticket, reply: bytes))
-    }
 }
 
 extension Request {
-    /// False if its client's node would ask other replicas for its receipt than these.
-    @inline(__always)
-    fileprivate func mayHaveReceipt(among replicas: ReplicaSet) -> Bool {
-        receipt.map { $0.epoch == UInt32(truncatingIfNeeded: replicas.view.epoch) } ?? true
+    /// Whether a retry that has found no receipt is evaluated. Otherwise it is ruled out.
+    fileprivate func mayRunAsRetry(_ context: borrowing ShardContext) -> Bool {
+        operation.engineOperation == nil && context.isOrdered(key)
+            && !context.routing.access(to: key).isLogged
     }
 }

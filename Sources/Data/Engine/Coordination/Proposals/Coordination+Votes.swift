@@ -7,8 +7,10 @@ internal import MartletPeerProtocol
 internal import MartletRecords
 internal import MartletReplication
 
-/// Ending a proposal. It is chosen and stored, or refused and evaluated again, or it stays in doubt
-/// and is sent again until its coordinator gives up.
+/// Ending a proposal. It is chosen and stored, or refused and evaluated again, or it becomes a
+/// `Doubt`.
+///
+/// At feature level 5 a proposal in doubt is sent again instead, until its coordinator gives up.
 extension Coordination {
     /// How long a proposal in doubt keeps other commands from its key.
     private static let doubtNs: UInt64 = 700_000_000
@@ -55,12 +57,39 @@ extension Coordination {
         case .chosen: choose(proposals.table.remove(at: index), &store, &context)
         case .refused: withdraw(proposals.table.remove(at: index), &store, &context)
         case .defeated: abandon(proposals.table.remove(at: index), &store, &context)
+        case .lacksOwn: acceptOwn(proposalAt: index, &store, &context)
         case .open:
-            let votes = proposals.table.values[index].votes
-            guard votes.isStored else { return }
-            let peers = context.routing.peers(in: votes.replicas, asFitAs: .stalled)
-            send(proposalAt: index, to: peers.subtracting(votes.asked), isResent: false, &context)
+            if case let votes = proposals.table.values[index].votes, votes.isStored {
+                let peers = context.routing.peers(in: votes.replicas, asFitAs: .stalled)
+                send(
+                    proposalAt: index, to: peers.subtracting(votes.asked), isResent: false, &store,
+                    &context)
+            }
+            if proposals.table.values[index].update({ $0.terms != nil && $0.votes.awaited.isEmpty })
+            {
+                abandon(proposals.table.remove(at: index), &store, &context)
+            }
         }
+    }
+
+    /// Stores the proposal as this replica's intent. A merge would let others learn of it before
+    /// this acceptance is durable.
+    @inline(never)
+    private mutating func acceptOwn(
+        proposalAt index: Int, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let proposal = proposals.table.values[index]
+        guard let terms = proposal.terms, let record = writes.rounds[proposal.id]?.record else {
+            fatalError("only a proposal with a ballot is stored as an intent")
+        }
+        guard proposal.isCurrent(&store) else {
+            return abandon(proposals.table.remove(at: index), &store, &context)
+        }
+        let accepted = AcceptedProposal(ballot: terms.ballot, scope: terms.scope, record: record)
+        store.acceptor.accept(accepted, nil, of: proposal.key, from: context.routing.node, &context)
+        context.syncSoon()
+        proposals.table.values[index].votes.noteSent(to: proposal.votes.replicas.ownPlace)
+        writes.localWrites.append(proposal.id, batch: context.batches.open, isDurable: true)
     }
 
     // MARK: Chosen
@@ -73,17 +102,33 @@ extension Coordination {
         guard let record = writes.rounds.update(id, { $0.record }) else {
             fatalError("a proposal has outlived its round")
         }
-        guard commit(proposal, record: record, &store, &context) else {
+        guard votes.isChosenByOthers || proposal.isCurrent(&store),
+            commit(proposal, record: record, &store, &context)
+        else {
             return abandon(proposal, &store, &context)
         }
         let whole =
             ObjectPatch.isPatch(record) ? store.snapshotForHint(proposal.handle, context) : nil
-        let wantsDurability = writes.rounds.update(id) { round in
-            (round.isProposed, round.whole) = (false, whole)
-            round.lockRound = proposal.lockRound
-            return round.quorum.wantsDurability
+        let peers = votes.accepted.union(votes.awaited).subtracting(replicas.ownPlace)
+        let requirement = writes.rounds.update(id) { round in
+            (round.isProposed, round.whole, round.lockRound) = (false, whole, proposal.lockRound)
+            round.chosen = proposal.terms.map { ($0.ballot, peers) }
+            return round.quorum.requirement
         }
-        let isDurable = context.settings.acknowledgesDurable || wantsDurability == true
+        guard let requirement else { fatalError("a proposal has outlived its round") }
+        // A read that overlaps such a quorum may be no majority, and then does not see intents.
+        if proposal.terms != nil,
+            2 * (replicas.primaries - max(requirement.w, requirement.pw, requirement.dw) + 1)
+                <= replicas.primaries
+        {
+            var round = writes.remove(id)
+            writes.commandCount -= round.commandCount
+            (round.chosen, round.lockRound) = (nil, 0)
+            replicate(
+                round, of: nil, context.routing.unreachedPlaces(of: replicas), &store, &context)
+            return end(proposal, mayBeMerged: false, &store, &context)
+        }
+        let isDurable = context.settings.acknowledgesDurable || requirement.dw > 0
         if isDurable { context.syncSoon() }
         writes.localWrites.append(id, batch: context.batches.open, isDurable: isDurable)
         var (rest, failed) = (PlaceSet(first: replicas.holders), PlaceSet())
@@ -119,7 +164,27 @@ extension Coordination {
         context.counters.writes += proposal.writeCount
         context.counters.proposedWrites += proposal.writeCount
         noteChanges(of: proposal, context)
+        if proposal.staged.isAdopted, context.feed.isOn {
+            context.emit(
+                KeyChange(key: proposal.key, events: []), after: context.batches.holdForStores)
+        }
         return true
+    }
+
+    /// Tells a replica that the proposal which it has accepted is chosen.
+    @inline(__always)
+    mutating func notifyIfChosen(
+        _ id: UInt64, acceptedBy node: NodeNumber, _ context: inout ShardContext
+    ) {
+        _ = writes.rounds.update(id) { round in
+            guard let ballot = round.chosen?.ballot,
+                let place = round.replicas.holderPlace(of: node),
+                round.chosen?.unnotified.remove(place) == true
+            else { return }
+            context.send(
+                .chosen(PeerKey(round.key), ballot), to: node, about: round.replicas,
+                after: context.batches.holdForStores)
+        }
     }
 
     private mutating func noteChanges(
@@ -152,15 +217,17 @@ extension Coordination {
         let round = writes.remove(proposal.id)
         writes.commandCount -= round.commandCount
         context.counters.proposalsRefused += 1
-        if context.settings.reportsProposals { proposals.reports.append(.withdrawn(proposal.key)) }
+        if context.settings.reportsProposals, proposal.writeCount > 0 {
+            proposals.reports.append(.withdrawn(proposal.key))
+        }
         let refusal = proposal.votes.refusal
         if refusal?.isContention == true { collisions.contended.note(proposal.key, context.now) }
         var repeated: [PendingCommand] = []
         for command in [proposal.first] + round.recipients.attached.map(\.command) {
             let request = command.request
             replies.unansweredChanges[request.origin] = nil
-            if refusal == .fenced, request.receipt != nil {
-                replies.dropLate(request.origin, &context)
+            if case .recovery = request.origin {
+                rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
             } else if request.kind == .step {
                 respond(to: request.origin, TransactionStep.lost, &context)
             } else if refusal == .diskFull, request.operation.kind != .read {
@@ -181,6 +248,7 @@ extension Coordination {
             if exchange(&repeated[index].lock.wasOutvoted, with: true) { waits = true }
         }
         requeue(repeated, in: waits ? .retry : nil, &context)
+        if proposal.staged.isAdopted { delayLanes(of: proposal.key, &context) }
         end(proposal, mayBeMerged: false, &store, &context)
     }
 
@@ -229,12 +297,21 @@ extension Coordination {
             let peers = context.routing.peers(in: votes.replicas, asFitAs: .stalled)
             let responsive = context.routing.peers(in: votes.replicas, asFitAs: .noSpace)
             if ageNs >= StalledPeers.silenceNs {
-                votes.awaited.each {
+                votes.awaited.subtracting(votes.replicas.ownPlace).each {
                     stalledPeers.probe(votes.replicas.nodes[$0], about: key, &context)
                 }
             }
             guard votes.awaited.intersection(responsive).isEmpty else { continue }
             let proposal = proposals.table.values[index]
+            if proposal.terms != nil {
+                // Without a majority that responds, nothing could be learned sooner.
+                if votes.replicas.isMajority(responsive.union(votes.replicas.ownPlace)),
+                    votes.awaited.intersection(votes.replicas.ownPlace).isEmpty
+                {
+                    abandon(proposals.table.remove(at: index), &store, &context)
+                }
+                continue
+            }
             if let dot = proposal.staged.lastDot,
                 store.withObject(proposal.handle, { $0.context.contains(dot) })
             {
@@ -261,26 +338,27 @@ extension Coordination {
                     >= max(proposal.startedNs, proposal.stalledNs) + Self.doubtNs
                     + context.diskAllowanceNs
             if !isBlocking, context.expectsMajority(of: votes.replicas, forMs: silenceMs) {
-                send(proposalAt: index, to: peers, isResent: true, &context)
+                send(proposalAt: index, to: peers, isResent: true, &store, &context)
             } else {
                 abandon(proposals.table.remove(at: index), &store, &context)
             }
         }
     }
 
-    /// Ends a proposal whose outcome is unknown. Its record is stored only if a replica has it, and
-    /// the reads that have shared it run again.
+    /// Ends a proposal whose outcome is unknown. The reads that have shared it run again. Without a
+    /// ballot its record is stored if a replica has it, and its writes fail.
     @inline(never)
     mutating func abandon(
         _ proposal: Proposal, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        noteFailedWrite(proposal.id, context.now)
+        if proposal.terms == nil { noteFailedWrite(proposal.id, context.now) }
         var round = writes.remove(proposal.id)
         writes.commandCount -= round.commandCount
         let votes = proposal.votes
         if context.now.monotonicNs >= round.deadlineNs {
             votes.awaited.each { context.noteTimeout(of: votes.replicas.nodes[$0]) }
         }
+        if proposal.terms != nil { return doubt(proposal, round.recipients, &store, &context) }
         let isStored = votes.isStored && commit(proposal, record: round.record, &store, &context)
         if isStored {
             votes.accepted.each { _ = round.quorum.apply(.stored(by: $0, isDurable: false)) }
@@ -301,18 +379,36 @@ extension Coordination {
     ) {
         context.counters.proposalsAbandoned += 1
         noteChanges(of: proposal, context)
-        store.pin(proposal.handle)
-        defer { store.unpin(proposal.handle) }
         end(proposal, mayBeMerged: !isStored, &store, &context)
-        // Whoever finds its receipt must be able to tell that a later write may lack it.
-        guard !isStored, !proposal.receipts.isEmpty else { return }
-        let (record, replicas) = (
-            store.storeNewActor(proposal.handle, &context), proposal.votes.replicas
-        )
-        for place in 0..<replicas.holders where place != replicas.own && !record.isEmpty {
-            notices.post(
-                .hint(of: proposal.key, record: record, for: replicas.nodes[place]), &context)
+    }
+
+    private mutating func doubt(
+        _ proposal: Proposal, _ recipients: WriteRound.Recipients, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        var members =
+            [WriteRound.Attached(command: proposal.first, reply: recipients.reply)]
+            + recipients.attached
+        noteChanges(of: proposal, context)
+        // Whoever has asked for a recovery asks again.
+        for member in members where member.command.request.isRecovery {
+            rejectForQuorum(member.command.request.origin, CoordinationError.stillFailing, &context)
         }
+        members.removeAll { $0.command.request.isRecovery }
+        if let dot = proposal.staged.lastDot {
+            store.dots.noteUndecided(dot, of: proposal.key)
+            if members.isEmpty {
+                store.dots.retireUndecided(of: proposal.key)
+            } else {
+                doubts.add(
+                    Doubt(
+                        .proposal(dot), askedBy: Settlement.operation(about: dot), members))
+            }
+        } else {
+            requeue(members.map(\.command), in: .retry, &context)
+            if proposal.staged.isAdopted { delayLanes(of: proposal.key, &context) }
+        }
+        end(proposal, mayBeMerged: false, &store, &context)
     }
 
     /// Releases what a proposal holds, and wakes the commands that have waited for it.
@@ -328,7 +424,8 @@ extension Coordination {
         store.endStaging(proposal.staged, mayBeMerged: mayBeMerged)
         store.unpin(proposal.handle)
         if proposal.lockRound != 0 {
-            let places = votes.locked.subtracting(votes.accepted.union(kept))
+            let places = votes.locked.subtracting(votes.accepted.union(kept)).union(
+                votes.replicas.ownPlace)
             notices.post(
                 .release(
                     HeldLocks(round: proposal.lockRound, replicas: votes.replicas, places: places),
@@ -337,5 +434,13 @@ extension Coordination {
             notices.post(.grantLocks(key), &context)
         }
         if queues.queue(of: key) != nil { notices.post(.writeEnded(key), &context) }
+    }
+}
+
+extension Proposal {
+    /// False if this replica has merged a higher version, and so can no longer accept it.
+    fileprivate func isCurrent(_ store: inout ReplicaStore) -> Bool {
+        guard let terms else { return true }
+        return store.withObject(handle) { $0.versions[terms.scope] <= terms.ballot }
     }
 }

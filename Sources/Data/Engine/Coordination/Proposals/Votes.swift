@@ -6,10 +6,13 @@ internal import MartletReplication
 /// How the other replicas have responded to a proposal, by place.
 ///
 /// The coordinator's own replica counts as accepting, since it takes no other proposal and grants
-/// no lock until this one has ended.
+/// no lock until this one has ended. It accepts last, and so merges at once, unless acceptances
+/// must be durable.
 struct Votes: Sendable {
     enum Verdict: Equatable {
         case open
+        /// The coordinator's durable acceptance would choose it.
+        case lacksOwn
         /// A majority has accepted it.
         case chosen
         /// No replica has it or ever will, so its commands may run again.
@@ -23,6 +26,8 @@ struct Votes: Sendable {
     let locked: PlaceSet
     /// Whether only those places may accept it.
     let needsLock: Bool
+    /// Whether the coordinator's own acceptance counts only once it is stored.
+    let storesOwn: Bool
     private(set) var asked = PlaceSet()
     private(set) var awaited = PlaceSet()
     private(set) var accepted = PlaceSet()
@@ -41,10 +46,15 @@ struct Votes: Sendable {
     /// The refusal that says most about what to do with its commands.
     private(set) var refusal: PeerMessage.Refusal?
 
-    init(_ replicas: ReplicaSet, locked: PlaceSet, needsLock: Bool) {
+    init(_ replicas: ReplicaSet, locked: PlaceSet, needsLock: Bool, storesOwn: Bool = false) {
         invariant(replicas.own.map(locked.contains) == true, "a coordinator lacks its own lock")
-        (self.replicas, self.locked, self.needsLock) = (replicas, locked, needsLock)
+        (self.replicas, self.locked, self.needsLock, self.storesOwn) = (
+            replicas, locked, needsLock, storesOwn
+        )
     }
+
+    /// Whether it is chosen without the coordinator's replica.
+    var isChosenByOthers: Bool { isMajority(accepted) }
 
     /// Whether some replica is known to have its record.
     var isStored: Bool { !accepted.isEmpty || hasSpread }
@@ -59,8 +69,9 @@ struct Votes: Sendable {
     var verdict: Verdict {
         let own = replicas.ownPlace
         if injected(.choosesByOneAcceptance), !accepted.isEmpty { return .chosen }
-        if isMajority(accepted.union(own)) || hasSpread && replicas.isAnyPairMajority {
-            return .chosen
+        if isMajority(accepted) || hasSpread && replicas.isAnyPairMajority { return .chosen }
+        if isMajority(accepted.union(own)) {
+            return !storesOwn ? .chosen : asked.intersection(own).isEmpty ? .lacksOwn : .open
         }
         guard isStored else { return awaited.isEmpty && doubted.isEmpty ? .refused : .open }
         let willing = needsLock ? locked : PlaceSet(first: replicas.holders)
@@ -100,7 +111,7 @@ struct Votes: Sendable {
             opposed.insert(place)
         }
         if reason == .diskFull { full.insert(place) }
-        if reason == .conflict || reason == .fenced || needsLock && reason == .locked {
+        if reason == .conflict || needsLock && reason == .locked {
             opposed.insert(place)
         }
         if refusal.map({ Self.weight(of: $0) < Self.weight(of: reason) }) ?? true {
@@ -111,7 +122,7 @@ struct Votes: Sendable {
     mutating func noteSpread() { hasSpread = true }
 
     private static func weight(of refusal: PeerMessage.Refusal) -> Int {
-        refusal == .fenced ? 3 : refusal.isContention ? 2 : refusal == .epoch ? 1 : 0
+        refusal.isContention ? 2 : refusal == .epoch ? 1 : 0
     }
 }
 

@@ -30,7 +30,7 @@ extension Coordination {
             return false
         }
         let logged =
-            logs.all.isEmpty
+            logs.all.isEmpty || queues[head].command.request.bypassesLog
             ? nil : logs.consistency(ofLogged: queues[head].command.request, &context)
         let consistency = logged ?? queues[head].command.request.consistency
         var (bounded, locks) = (consistency.bounded(by: replicas.primaries), RoundLocks())
@@ -216,21 +216,23 @@ extension Coordination {
         let atStart = store.releaseSnapshot(result.handle)
         result.shown = result.showsCurrent ? nil : result.shown ?? atStart
         let isLogged = !logs.reads.isEmpty && logs.finishLoggedRead(result, &context)
-        let isUsable =
+        var isUsable =
             !isLogged && !result.isStale && !store.hasMergedRemoteValue(result.handle)
             && mayUseLocks(of: result)
             && !(context.routing.hasUnreachable && hasLostQuorum(during: result, &context))
             && (lockService.intents.isEmpty
                 || !lockService.hasMissedIntent(result, &queues, &store, &context))
+        let opening = isUsable && !result.ballot.isZero ? open(result, &store, &context) : .clear
+        if opening != .clear { isUsable = false }
         if isUsable, isReplicated, !result.isOfMajority || result.hasMajority {
             forEachServedLane(of: result.queue) { $0.answerReads(in: $1, result, &store, &context) }
         }
         var (hasWritten, lastWrite, isProposed) = (!isReplicated, UInt64(0), false)
-        if result.isOfMajority {
-
+        if result.isProposing {
             isProposed =
-                isUsable
-                && runUnderMajority(result, isReplicated: isReplicated, &store, &context)
+                opening == .adopted
+                || isUsable
+                    && runUnderMajority(result, isReplicated: isReplicated, &store, &context)
             unassignLanes(of: result.queue)
         } else {
             forEachServedLane(of: result.queue) { this, lane in
@@ -309,7 +311,7 @@ extension Coordination {
             let request = command.request
             // Its write must be a proposal, or wait for one or for a transaction.
             if request.operation.kind != .read,
-                locksMajority(request, result.replicas, context)
+                locksMajority(request, result.replicas, context) || request.isRecovery
                     || proposals.table.contains(request.key)
                     || !result.isLocking && result.replicas.isHeldHere
                         && lockService.meetsTransaction(command)

@@ -279,6 +279,18 @@ extension Coordination {
         continueRead(id, with: next, &store, &context)
     }
 
+    /// The node may have restarted, and forgotten that it must refuse rounds from before it has
+    /// dropped an intent.
+    mutating func restartRounds(
+        including node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        for id in reads.rounds.ids {
+            guard let round = reads.rounds[id], !round.isDetached, logs.reads[id] == nil,
+                round.replicas.holderPlace(of: node) != nil
+            else { continue }
+            failRead(id, nil, &store, &context)
+        }
+    }
     /// Rejects the served commands that need the read, unless they outlast the stall that has ended
     /// it. The others go on without it.
     ///

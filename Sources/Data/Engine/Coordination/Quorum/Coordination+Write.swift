@@ -36,7 +36,7 @@ extension Coordination {
         _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let mutation = evaluated.mutation
-        guard command.request.receipt == nil else {
+        guard command.request.ticket == nil else {
             return refuse(command.request, CoordinationError.topologyChanging, .noReceipt, &context)
         }
         let unreached = context.routing.unreachedPlaces(of: replicas)
@@ -172,6 +172,7 @@ extension Coordination {
                 ofProposalAt: index, by: node, isDurable: isDurable, &store, &context)
         }
         if !remoteWrites.isEmpty, noteInRegions(id, isStored: true, by: node, &context) { return }
+        notifyIfChosen(id, acceptedBy: node, &context)
         let isPlain = !hasReported && node != context.routing.node
         let hasFallbacks = writes.rounds.update(id) { $0.fallbacks.isEmpty } == false
         let counts = !hasFallbacks || countIfFallback(node, in: id, &context)
@@ -255,11 +256,13 @@ extension Coordination {
     }
 
     @inline(__always)
-    mutating func acknowledge(_ recipients: WriteRound.Recipients, _ context: inout ShardContext) {
-        respond(to: recipients.origin, recipients.reply, &context)
+    mutating func acknowledge(
+        _ recipients: WriteRound.Recipients, after hold: Hold = .none, _ context: inout ShardContext
+    ) {
+        respond(to: recipients.origin, recipients.reply, after: hold, &context)
         if case .probe = recipients.origin { wakeRetries(&context) }
         for one in recipients.attached {
-            respond(to: one.command.request.origin, one.reply, &context)
+            respond(to: one.command.request.origin, one.reply, after: hold, &context)
         }
     }
 }

@@ -24,6 +24,9 @@ extension Coordination {
         }
         // The proposal has been chosen without it.
         if refusal?.isContention == true || refusal == .fenced {
+            _ = writes.rounds.update(id) { round in
+                if let place = round.place(of: node) { _ = round.chosen?.unnotified.remove(place) }
+            }
             return sendAsOrdinaryWrite(id, to: node, &context)
         }
         failWrite(id, at: node, isNoReplica: refusal == .notReplica, &store, &context)
@@ -183,6 +186,13 @@ extension Coordination {
             }
             writes.commandCount -= round.commandCount
             if let handle = round.recipients.handle { endOverwrite(id, handle, &store, &context) }
+            // It is chosen once this replica has stored it.
+            if round.chosen != nil, !change.isFlush, round.regionQuorum == nil,
+                !round.quorum.wantsDurability
+            {
+                acknowledge(round.recipients, after: context.batches.holdForStores, &context)
+                continue
+            }
             undo(round, isDropped: change.isFlush, &context)
         }
     }
@@ -191,6 +201,7 @@ extension Coordination {
         _ proposal: Proposal, isFlush: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        if proposal.terms != nil, !isFlush { return abandon(proposal, &store, &context) }
         let round = writes.remove(proposal.id)
         writes.commandCount -= round.commandCount
 

@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletObjects
+internal import MartletPeerProtocol
 internal import MartletRecords
 internal import MartletReplication
 
@@ -45,6 +46,9 @@ struct ReadRound: InFlight {
         /// See `RoundLocks`.
         let isOfMajority: Bool
         let locksAll: Bool
+        let isProposing: Bool
+        let ballot: Ballot
+        let intent: AcceptedProposal?
         /// Whether every primary has shown its copy.
         let isComplete: Bool
         /// See `ReadRound.sinceNs`.

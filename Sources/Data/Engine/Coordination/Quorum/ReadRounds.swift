@@ -50,6 +50,8 @@ struct ReadRounds: Sendable {
                 hasPrimary: round.hasPrimary, isStale: round.isStale,
                 isLocking: round.locks.isLocking, lockedPlaces: round.locks.places,
                 isOfMajority: round.locks.isOfMajority, locksAll: round.locks.locksAll,
+                isProposing: round.locks.isProposing, ballot: round.locks.ballot,
+                intent: round.locks.intent,
                 isComplete: round.locks.isOfMajority
                     && (0..<round.replicas.primaries).allSatisfy(round.quorum.isCounted),
                 sinceNs: round.sinceNs, isUnanimous: round.differing.isEmpty)

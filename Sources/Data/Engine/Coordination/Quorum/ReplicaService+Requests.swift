@@ -67,9 +67,10 @@ extension ReplicaService {
             replicas.isHeldHere || replicas.isCompanionLeaving
             || header.epoch > context.routing.epoch
         guard replicas.isStoredHere && (isCopy || !work.isCheck) else {
-            if case .check(_, _, let fingerprint, _) = work, BackgroundRequestKind(of: id) == nil {
+            if case .check(let check) = work, BackgroundRequestKind(of: id) == nil {
                 store.hints.carryOut(
-                    .read(token(for: .check(link, id: id, fingerprint: fingerprint))), key, &context
+                    .read(token(for: .check(link, id: id, fingerprint: check.fingerprint))), key,
+                    &context
                 )
             } else {
                 context.refuse(id, .notReplica, link)

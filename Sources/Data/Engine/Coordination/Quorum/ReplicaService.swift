@@ -105,12 +105,14 @@ struct ReplicaService: Sendable {
 
     /// Responds with `same` if the digest matches, and with the object otherwise.
     ///
-    /// - Parameter sinceNs: unless 0, an object that has changed since then counts as different.
+    /// - Parameter intent: the open one that the response shows.
     static func compare(
-        _ fingerprint: UInt64, sinceNs: UInt64, for request: (id: UInt64, link: LinkID),
+        _ check: StoreWaiters.PeerCheck, showing intent: AcceptedProposal?,
         handle: CacheHandle, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let (id, link) = request
+        let (id, link, fingerprint, sinceNs) = (
+            check.id, check.link, check.fingerprint, check.sinceNs
+        )
         // The response would wait for space, and the coordinator can ask another replica.
         if context.space.holdsBatches, store.batch(of: handle) > context.batches.written,
             BackgroundRequestKind(of: id) == nil
@@ -121,14 +123,29 @@ struct ReplicaService: Sendable {
         context.counters.replicaReads += 1
         var isDurable = context.settings.acknowledgesDurable
         if injected(.checksBeforeSync) { isDurable = false }
-        let hold = Hold(batch: store.batch(of: handle), isDurable: isDurable)
-        var answer = PeerMessage.same(id: id)
+        var hold = Hold(batch: store.batch(of: handle), isDurable: isDurable)
+        var (copy, raised) = ([UInt8]?.none, Ballot.zero)
         let isYoung = sinceNs != 0 && store.mayHaveChanged(handle, sinceNs: sinceNs, &context)
         if isYoung || store.withObject(handle, { $0.fingerprint != fingerprint }),
             BackgroundRequestKind(of: id) != .expiry
                 || !store.confirmsExpiry(of: handle, word: fingerprint)
         {
-            answer = .differs(id: id, record: record(for: id, fingerprint, handle, &store, context))
+            copy = record(for: id, fingerprint, handle, &store, context)
+        }
+        if !check.ballot.isZero {
+            let promised = store.promise(atLeast: check.ballot, for: handle, &context)
+            if promised != check.ballot { raised = promised }
+            hold = store.acceptor.promises.covering(hold, context)
+        }
+        var answer = copy.map { PeerMessage.differs(id: id, record: $0) } ?? .same(id: id)
+        if intent != nil || !raised.isZero {
+            // No frame carries both. The intent has all that is chosen, and the copy passes for one
+            // that is behind.
+            if let intent, intent.record.count + (copy?.count ?? 0) > context.settings.recordSizeMax
+            {
+                copy = []
+            }
+            answer = .shown(id: id, ShownCopy(raised: raised, intent: intent, record: copy))
         }
         context.effects.append(.answer(link, answer, after: context.batches.left(of: hold)))
     }

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletObjects
+internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
@@ -33,7 +34,7 @@ struct WriteRound: InFlight {
     /// Who is answered when the write is decided.
     struct Recipients: Sendable {
         let origin: Request.Origin
-        let reply: Reply
+        var reply: Reply
         let arrivedNs: UInt64
         var attached: [Attached] = []
         /// The entry that an overwrite pins, while commands may have to wait for its outcome.
@@ -50,8 +51,7 @@ struct WriteRound: InFlight {
         let operation: Operation
         let consistency: Consistency
         let beginByNs: UInt64
-        /// Its epoch keeps the write from running again, since its client may have the reply.
-        let receipt: Request.ReceiptTerms?
+        let ticket: Ticket?
 
         /// - Parameter writeBytes: of the writes in flight.
         @inline(__always)
@@ -59,8 +59,9 @@ struct WriteRound: InFlight {
             if writeBytes + command.request.operation.payloadSize > Self.bytesMax { return nil }
 
             if case .probe = command.request.origin { return nil }
+            if command.request.isRecovery { return nil }
             (operation, consistency) = (command.request.operation, command.request.consistency)
-            (beginByNs, receipt) = (command.request.beginByNs, command.request.receipt)
+            (beginByNs, ticket) = (command.request.beginByNs, command.request.ticket)
         }
     }
 
@@ -82,6 +83,8 @@ struct WriteRound: InFlight {
     var isProposed = false
     /// The round whose locks its proposal releases; 0 for none.
     var lockRound: UInt64 = 0
+    /// The ballot at which it was chosen, and the places that get a notice once they accept it.
+    var chosen: (ballot: Ballot, unnotified: PlaceSet)?
     /// See `ReplicaStore.snapshotForHint`.
     var whole: ObjectSnapshot?
     /// See `WriteNeeds` and `WriteOutlook`.
@@ -122,7 +125,7 @@ struct WriteRound: InFlight {
         var request = Request(
             origin: recipients.origin, key: key, operation: replay.operation,
             consistency: replay.consistency)
-        (request.beginByNs, request.receipt) = (replay.beginByNs, replay.receipt)
+        (request.beginByNs, request.ticket) = (replay.beginByNs, replay.ticket)
         return PendingCommand(request: request, arrivedNs: startedNs, sequence: sequence)
     }
 

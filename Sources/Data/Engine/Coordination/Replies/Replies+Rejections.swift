@@ -32,7 +32,7 @@ extension Replies {
         guard context.now.monotonicNs >= request.beginByNs else { return false }
         switch request.origin {
         case .peer: dropLate(request.origin, &context)
-        case .client, .probe, .eviction: return false
+        case .client, .probe, .eviction, .recovery: return false
         }
         return true
     }

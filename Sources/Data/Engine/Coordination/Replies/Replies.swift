@@ -10,6 +10,7 @@ internal import MartletRESP
 struct Replies: Sendable {
 
     var failedWrites = FailedWrites()
+    var notices = Outbox<CoordinationNotice>()
     /// Taken at each tick.
     var evictionReplies: [(number: UInt64, reply: Reply)] = []
     /// Commands that run again because a flush dropped their writes. Looked up and never iterated.
@@ -35,6 +36,7 @@ struct Replies: Sendable {
             ReplyEncoder.betweenNodes.encode(reply, into: &bytes)
             context.effects.append(.answer(link, .forwarded(id: id, reply: bytes), after: hold))
         case .eviction(let number): if number > 0 { evictionReplies.append((number, reply)) }
+        case .recovery(let doubt): if doubt > 0 { notices.post(.verdict(doubt, reply), &context) }
         case .probe(let subject):
             // After a success, the caller wakes `Line.retry`.
             failedWrites.endProbe(
@@ -88,5 +90,17 @@ struct Replies: Sendable {
             0, of: isRead ? consistency.r : consistency.w, arePrimaries: false,
             ns: context.now.monotonicNs - command.arrivedNs, mayHaveRun: mayHaveRun && !isRead)
         rejectForQuorum(command.request.origin, reply, &context)
+    }
+}
+
+extension Reply {
+    /// Decodes a peer's reply.
+    init(betweenNodes bytes: [UInt8]) {
+        var parser = ReplyParser.betweenNodes
+        parser.append(bytes)
+        self =
+            if case .reply(let reply) = parser.next() { reply.withOutcomes } else {
+                .error("ERR", .unknown, "a peer's response was malformed")
+            }
     }
 }

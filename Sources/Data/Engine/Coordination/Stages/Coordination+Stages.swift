@@ -50,8 +50,9 @@ extension Coordination {
         if let step = checkBarriers(of: command, isCleared: isCleared, &context) {
             return .stop(step)
         }
+        if !doubts.isEmpty, awaitsDoubt(command.request, &context) { return .stop(.wait(.doubt)) }
         if forwarding.branchHost(for: command.request, &context) != nil { return .stop(.forward) }
-        if context.routing.linearizable.isUsed,
+        if context.routing.linearizable.isUsed, !command.request.bypassesLog,
             let step = attemptLogged(command, turn, &store, &context)
         {
             return .stop(step)
@@ -217,6 +218,14 @@ extension Coordination {
         {
             return step
         }
+        if command.request.isRecovery {
+            return recoverWithoutRound(command.request, replicas, &context)
+        }
+        if !store.acceptor.isEmpty,
+            let step = awaitIntent(command, handle, replicas, &store, &context)
+        {
+            return step
+        }
         guard !replies.failedWrites.isEmpty else { return nil }
         return probeQuorum(before: command, handle, replicas, &store, &context)
     }
@@ -257,7 +266,7 @@ extension Coordination {
         if context.usesMajorities(replicas),
             command.request.isOrderedAssignment(among: replicas, context)
         {
-            guard mayProposeAtOnce(command.request.key, replicas, &context) else {
+            guard mayProposeAtOnce(command.request.key, replicas, &store, &context) else {
                 return .lock(handle, replicas)
             }
             return .propose(

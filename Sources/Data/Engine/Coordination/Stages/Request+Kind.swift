@@ -12,6 +12,8 @@ extension Request {
         if context.routing.regions.areSeveral { Coordination.adaptToRegions(&self, &context) }
         if let step = operation.transactionStep {
             kind = if case .begin = step.kind { .begin } else { .step }
+        } else if ticket?.isRetry == true || operation.isSettlement {
+            (kind, isRecovery) = (.stateDependent, true)
         } else if operation.kind == .readModifyWrite, operation.readsReplicas,
             context.isOrdered(key) || operation.alwaysLocks
         {
@@ -41,6 +43,7 @@ extension Request {
     /// Whether it is refused while a majority of its key's primaries is gone.
     @inline(never)
     func needsMajority(of replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool {
+        if isRecovery { return true }
         if injected(.runsWithoutMajority) { return false }
         guard context.atomicity(of: key) != .available else { return false }
         if stableSinceNs != nil || kind == .begin && claim?.mayWrite == false {

@@ -109,7 +109,7 @@ struct ExpiryEvents: MaintenanceJob {
             return end(check, isConfirmed: false, &store, &context)
         }
         // No key expires while a transaction holds it. Once it is written, that one has ended.
-        if inFlight.mayCommitWrite(to: check.key),
+        if inFlight.mayCommitWrite(to: check.key) || store.acceptor.contains(check.key),
             store.peek(check.key).map({ store.copy(of: $0).context == check.copy.context }) ?? true
         {
             return postpone(check, &context)

@@ -49,7 +49,7 @@ struct Rebalance: MaintenanceJob {
             case .announced, .serving, .withdrawn: false
             }
         }
-        var drainedEpoch = min(context.routing.epoch, inFlight.oldestEpoch)
+        var drainedEpoch = min(inFlight.oldestEpoch, store.acceptor.oldestEpoch(context))
         if injected(.skipsDrain) { drainedEpoch = context.routing.epoch }
         var checkedEpoch = min(
             lastCopies.settledEpoch(pairs, store.trees, context.routing),

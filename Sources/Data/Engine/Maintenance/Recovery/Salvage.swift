@@ -47,7 +47,9 @@ public enum Salvage {
         // Partition logs are recovered from the other replicas.
         guard !key.starts(with: LogRecords.keysStart) else { return nil }
         // An intent may have been resolved long ago.
-        guard !key.starts(with: IntentRecord.keysStart) else { return nil }
+        guard !key.starts(with: IntentRecord.keysStart),
+            !key.starts(with: BallotRecords.intentsStart)
+        else { return nil }
         guard let own else { return found }
         switch key {
         case NodeFactKey.epochCeiling, NodeFactKey.trustHorizon, NodeFactKey.life,
@@ -58,8 +60,10 @@ public enum Salvage {
         case NodeFactKey.raftBallot: return later(own, found, RaftBallot.init(from:)) { $0.term }
         case NodeFactKey.raftSnapshot:
             return later(own, found, RaftSnapshot.init(from:)) { $0.position.index }
-        // It begins with its timestamp.
-        case _ where key.starts(with: NodeFactKey.script(sha: "")):
+        // Each begins with a number that only grows.
+        case _
+        where key.starts(with: NodeFactKey.script(sha: ""))
+            || key.starts(with: BallotRecords.ceilingsStart):
             return own.lexicographicallyPrecedes(found) ? found : own
         // An old one would say that the last flush was not finished.
         case _ where key.starts(with: FlushMark.keysStart):

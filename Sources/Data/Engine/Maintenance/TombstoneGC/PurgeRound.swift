@@ -144,7 +144,7 @@ struct PurgeRound: Sendable {
         guard context.clock.pass(watermarkMs: watermarkMs, context.now) else {
             throw PurgeBlocker(node: own, reason: .clock)
         }
-        var keepsHints = Self.mayKeepHints(of: partition, inFlight, store.hints, context)
+        var keepsHints = Self.mayKeepHints(of: partition, inFlight, store, context)
         if injected(.purgesBeforeHints) { keepsHints = false }
         if keepsHints { throw PurgeBlocker(node: own, reason: .keepsHints) }
         return poll(.passWatermark(ms: watermarkMs), in: .fencing, context.routing)
@@ -154,14 +154,16 @@ struct PurgeRound: Sendable {
     /// rest can still be stored. A transaction that old may extend the TTL of a key that looks
     /// expired.
     static func mayKeepHints(
-        of partition: PartitionID, _ inFlight: some InFlightRequests, _ hints: HintStore,
+        of partition: PartitionID, _ inFlight: some InFlightRequests,
+        _ store: ReplicaStore,
         _ context: ShardContext
     ) -> Bool {
         let nowNs = context.now.monotonicNs
         let startedNs = nowNs - min(context.settings.purgeRestNs, nowNs)
         let positions = context.routing.partitioning.positions(of: partition)
-        return !hints.hasNoHints(of: partition)
+        return !store.hints.hasNoHints(of: partition)
             || inFlight.isWriting(in: positions, startedNs: startedNs)
+            || store.acceptor.hasIntent(in: positions, startedNs: startedNs)
     }
 
     private func checkVerified(_ context: ShardContext) throws(PurgeBlocker) {

@@ -135,7 +135,7 @@ extension TombstoneGC {
             }
             response = .watermarkPassed
         case .hints:
-            let areKept = PurgeRound.mayKeepHints(of: partition, inFlight, store.hints, context)
+            let areKept = PurgeRound.mayKeepHints(of: partition, inFlight, store, context)
             response = .hints(areKept: areKept)
         case .delete(_, let ms) where ms > context.clock.stampLimit(context.now).wallMs:
             // A watermark from the future would stop this node's own writes.

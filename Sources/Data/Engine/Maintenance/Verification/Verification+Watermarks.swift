@@ -227,7 +227,7 @@ extension PeerMessage {
         switch self {
         case .write(let id, let key, _, _, _, _, _), .check(let id, let key, _, _, _),
             .lock(let id, let key, _, _, _), .cellsWanted(let id, let key, _),
-            .propose(let id, let key, _), .inquiry(let id, let key, _):
+            .propose(let id, let key, _), .inquiry(let id, let key):
             (id, key.position)
         // They are all of one partition.
         case .handoff(let id, let entries): (id, entries.first?.key.position ?? 0)
@@ -235,7 +235,8 @@ extension PeerMessage {
             .tree(let id, .keys(let position, _, _, _, _, _)):
             (id, position)
         // A forwarded command is refused later, once it is known whether it is a duplicate.
-        case .forward, .unlock, .intent, .probe, .found, .tree, .hint, .hintsWanted, .epochWanted,
+        case .forward, .unlock, .chosen, .intent, .probe, .shown, .outbid, .tree, .hint,
+            .hintsWanted, .epochWanted,
             .control, .batch, .batchServed, .execute, .executed, .wait, .bound, .log,
             .wrote, .wroteBeside, .handedOver, .hintsKept, .treeTold, .epochTold, .same, .differs,
             .forwarded, .refused:

@@ -32,7 +32,9 @@ extension ReplicaStore {
         let isKnown = cache.look(handle) { $0.object.context.highestCounter(of: actor) >= counter }
         guard actor.epochMs >= dots.trustHorizonMs, !isKnown else { return false }
         // These are a transaction's dots, which this node has issued and not stored.
-        guard actor.epochMs > dots.inDoubtEpochMs, !isStaged(handle) else { return false }
+        guard actor.epochMs > dots.inDoubtEpochMs, !isStaged(handle),
+            !dots.isUndecided(cache[handle].key)
+        else { return false }
         let (actorsMax, node) = (context.settings.contextActorsMax, context.settings.node)
         let (isFull, latest) = cache.look(handle) { cached in
             (

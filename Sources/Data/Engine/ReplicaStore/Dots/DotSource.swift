@@ -30,6 +30,9 @@ struct DotSource: Sendable {
     /// The durable upper bound of epochs. If the clock jumps past it, epochs stall.
     private(set) var epochCeilingMs: UInt64
     private var fallbackDots: FallbackDots
+    /// The last dots of proposals that may yet be chosen. No later dot of their keys has been
+    /// issued.
+    private var undecided = KeyTable<Dot>()
 
     /// Whether keys have moved away since the horizon last moved.
     private var hasReleasedKeys = false
@@ -95,6 +98,31 @@ struct DotSource: Sendable {
     mutating func noteInDoubt(ownEpochMs: UInt64) {
         inDoubtEpochMs = max(inDoubtEpochMs, ownEpochMs)
         notePruned(ownEpochMs: ownEpochMs)
+    }
+
+    @inline(__always) var hasUndecided: Bool { !undecided.isEmpty }
+
+    func isUndecided(_ key: ObjectKey) -> Bool { undecided.contains(key) }
+
+    /// Reserves the dots of a proposal whose outcome is unknown.
+    mutating func noteUndecided(_ dot: Dot, of key: ObjectKey) {
+        retireUndecided(of: key)
+        undecided.insert(dot, for: key)
+    }
+
+    /// The proposal is merged here or elsewhere, or never will be.
+    mutating func noteDecided(_ dot: Dot, of key: ObjectKey) {
+        if let index = undecided.index(of: key), undecided.values[index] == dot {
+            _ = undecided.remove(at: index)
+        }
+    }
+
+    /// Call before the key gets a dot, which must then be of another actor.
+    mutating func retireUndecided(of key: ObjectKey) {
+        guard let index = undecided.index(of: key) else { return }
+        let dot = undecided.remove(at: index)
+        if injected(.reusesDoubtfulDots) { return }
+        noteInDoubt(ownEpochMs: dot.actor.epochMs)
     }
 
     /// All replicas have purged this own actor, and older ones, from a key.
@@ -197,14 +225,19 @@ struct DotSource: Sendable {
     /// The placement has changed. This node may now be a primary of keys that it wrote as a
     /// fallback, or the reverse, so it continues none of those actors.
     mutating func endFallbackWrites() {
-        trustHorizonMs = horizonAtStopMs
+        trustHorizonMs = horizon(past: fallbackDots.reachedMs)
         fallbackDots.forget(usedMs: lastEpochMs)
     }
 
     /// After a clean stop, the next run must not reuse actors below this epoch.
     var horizonAtStopMs: UInt64 {
-        guard fallbackDots.reachedMs > 0 else { return trustHorizonMs }
-        return max(trustHorizonMs, min(fallbackDots.reachedMs + 1, Actor.epochMsMax))
+        let doubtedMs = undecided.values.reduce(inDoubtEpochMs) { max($0, $1.actor.epochMs) }
+        return max(horizon(past: doubtedMs), horizon(past: fallbackDots.reachedMs))
+    }
+
+    /// - Parameter epochMs: 0 for none.
+    private func horizon(past epochMs: UInt64) -> UInt64 {
+        epochMs == 0 ? trustHorizonMs : max(trustHorizonMs, min(epochMs + 1, Actor.epochMsMax))
     }
 }
 

@@ -14,6 +14,8 @@ struct Routing: Sendable {
     private(set) var flushStamp: Timestamp
     /// Of the keys whose keyspace sets none.
     private(set) var atomicity: Keyspace.Atomicity
+    /// False at feature level 5, where a replica merges a proposal as it accepts it.
+    private(set) var usesBallots: Bool
     private(set) var keyspaces: Keyspaces
     private(set) var linearizable: Linearizable
     private(set) var regions: RegionMap
@@ -57,7 +59,7 @@ struct Routing: Sendable {
         self.node = node
         epoch = topology.epoch
         flushStamp = Timestamp(rawValue: topology.flushStamp)
-        atomicity = topology.atomicity
+        (atomicity, usesBallots) = (topology.atomicity, topology.featureLevel >= .sixth)
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
         isFollowing = topology.isFollowing
@@ -207,7 +209,7 @@ struct Routing: Sendable {
         sets = Array(repeating: nil, count: fences.count)
         epoch = topology.epoch
         flushStamp = stamp
-        atomicity = topology.atomicity
+        (atomicity, usesBallots) = (topology.atomicity, topology.featureLevel >= .sixth)
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
         isFollowing = topology.isFollowing

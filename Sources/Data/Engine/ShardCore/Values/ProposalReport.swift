@@ -1,3 +1,4 @@
+public import MartletCausality
 public import MartletObjects
 public import MartletRecords
 
@@ -7,4 +8,6 @@ public enum ProposalReport: Sendable {
     case staged(ObjectKey, Object, isFirst: Bool)
     /// The key's last proposal is stored nowhere, and its dots will be used again.
     case withdrawn(ObjectKey)
+    /// The same for the proposal with this last dot, which some replica may have accepted.
+    case lost(ObjectKey, Dot)
 }

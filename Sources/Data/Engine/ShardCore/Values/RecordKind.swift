@@ -36,7 +36,7 @@ struct KeyRange: Sendable, Equatable {
 extension Object {
     /// The key's Merkle digest; never `.none`.
     package func digest(at position: Position) -> KeyMark {
-        digest(at: position, fingerprint: lastingFingerprint)
+        digest(at: position, fingerprint: lastingFingerprint ^ versions.fingerprint)
     }
 
     func digest(at position: Position, fingerprint: UInt64) -> KeyMark {

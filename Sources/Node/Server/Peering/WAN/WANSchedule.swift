@@ -75,7 +75,8 @@ extension PeerMessage {
     var priority: WANSchedule.Priority {
         switch self {
         case .handoff, .tree, .treeTold: .background
-        case .write, .propose, .inquiry, .probe, .found, .intent, .check, .lock, .unlock,
+        case .write, .propose, .inquiry, .probe, .shown, .outbid, .intent, .check, .lock, .unlock,
+            .chosen,
             .cellsWanted, .hint, .hintsWanted, .batch, .batchServed,
             .epochWanted, .forward, .execute, .wait, .bound, .log, .wrote, .wroteBeside,
             .handedOver, .hintsKept, .epochTold, .same, .differs, .forwarded, .executed, .refused,

@@ -145,7 +145,8 @@ struct GroupChecker {
             if !found.contains(token) { missing.append(push) }
         }
         // A worker that stays connected must get the job that it has taken.
-        let mustDeliver = plan.spec.isOrderStrict && group.mode != .available
+        let mustDeliver =
+            group.mode != .available && plan.usesBallots
         let unknown = group.calls.count {
             $0.isUnknown && $0.token == nil && !RedisModel.onlyReads($0)
                 && !(mustDeliver && $0.end != nil && $0.commands[0][0] == "BLPOP")

@@ -113,7 +113,7 @@ struct GroupExcuses {
             // Replicas that have its intents may abort it, so it needs its decision. With replies,
             // it may have started over.
             if one.call.hasParts { return true }
-            return !plan.spec.isOrderStrict
+            return !plan.usesBallots
                 || scene.intents[one.call.node]?.contains(
                     keys[key], from: one.timeNs.lowerBound, to: one.timeNs.upperBound) != true
         }
@@ -234,7 +234,7 @@ struct GroupExcuses {
         return group.mode == .available && !rivals(of: one).isEmpty ? .availableMode : nil
     }
 
-    private var isStrictlyOrdered: Bool { group.mode == .ordered && plan.spec.isOrderStrict }
+    private var isStrictlyOrdered: Bool { group.mode == .ordered && plan.usesBallots }
 
     /// Whether the call has more keys than this run's bulk commands keep atomic.
     private func isBulk(_ one: Exposure) -> Bool {

@@ -1,0 +1,98 @@
+internal import MartletCommands
+internal import MartletEngineInterface
+internal import MartletEssentials
+internal import MartletPeerProtocol
+internal import MartletRESP
+internal import MartletRecords
+
+/// Going on without a coordinator that has fallen silent.
+///
+/// A read goes to another. A write with a ticket becomes a `Doubt`, and is retried. Any other write
+/// has an unknown outcome unless the coordinator still replies.
+extension Coordination {
+    /// Probes coordinators that are slow to reply, and takes commands back from silent ones.
+    mutating func reviewForwards(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        for number in forwarding.requests.ids {
+            guard let forward = forwarding.requests[number], let attempt = forward.last else {
+                continue
+            }
+            let isSlow = context.now.monotonicNs >= attempt.atNs + StalledPeers.silenceNs
+            if isSlow {
+                stalledPeers.probe(
+                    attempt.node, about: queues[forward.entry].command.request.key, &context)
+            }
+            guard !abandonRead(number, forward, &store, &context), isSlow,
+                stalledPeers.contains(attempt.node)
+            else { continue }
+            if forward.ticket != nil {
+                noteFailure(of: number, at: attempt.node, nil, &store, &context)
+            } else {
+                abandonStep(number, of: forward.entry, attempt, &store, &context)
+            }
+        }
+    }
+
+    /// Turns the writes with tickets that the lane has in flight into doubts.
+    mutating func doubtBatch(
+        of lane: LaneID, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (taken, hasEnded) = forwarding.takeTicketed(from: lane, &queues, &replies, &context)
+        for (command, subject, mayRun) in taken {
+            context.counters.inquiries += 1
+            // A step's branch is with its coordinator, so a retry can only look for its receipt.
+            let operation =
+                mayRun && command.request.kind != .step
+                ? command.request.operation : Settlement.operation
+            doubts.add(
+                Doubt(subject, askedBy: operation, [.init(command: command, reply: .null)]))
+        }
+        if hasEnded { advance(lane, Turn(), &store, &context) }
+    }
+
+    /// Ends a read's attempt at a stalled node, and returns whether it had one. While that is in
+    /// flight the read is not sent again, also if its other coordinator asks for more time.
+    private mutating func abandonRead(
+        _ number: UInt64, _ forward: ForwardRequest, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        guard forward.earlier != nil || !stalledPeers.isEmpty,
+            case let request = queues[forward.entry].command.request,
+            request.operation.kind == .read, !request.isTransactionStep,
+            !context.routing.access(to: request.key).isLogged
+        else { return false }
+        for case let attempt? in [forward.earlier, forward.last]
+        where context.now.monotonicNs >= attempt.atNs + StalledPeers.silenceNs {
+            stalledPeers.probe(attempt.node, about: request.key, &context)
+            let replicas = context.routing.replicas(of: request.key)
+            guard stalledPeers.contains(attempt.node),
+                replicas.isMajority(context.routing.peers(in: replicas, asFitAs: .noSpace))
+            else { continue }
+            noteFailure(of: number, at: attempt.node, nil, &store, &context)
+            return true
+        }
+        return false
+    }
+
+    /// Lets a transaction continue without a stalled node, as if its connection had broken.
+    private mutating func abandonStep(
+        _ number: UInt64, of entry: EntryID, _ attempt: ForwardRequest.Attempt,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let (request, node) = (queues[entry].command.request, attempt.node)
+        guard context.now.monotonicNs >= attempt.atNs + UInt64(request.allowanceMs) * 1_000_000,
+            request.operation.isDecision || request.isRecovery
+                || request.operation.transactionStep?.mayBeRepeated == true,
+            !context.routing.access(to: request.key).isLogged,
+            case let replicas = context.routing.replicas(of: request.key),
+            replicas.isMajority(context.routing.peers(in: replicas, asFitAs: .noSpace))
+        else { return }
+        guard request.kind == .begin else {
+            return noteFailure(of: number, at: node, nil, &store, &context)
+        }
+        // That node may yet open a branch, so the transaction needs a new ID.
+        var reply: [UInt8] = []
+        ReplyEncoder.betweenNodes.encode(TransactionStep.lost, into: &reply)
+        noteResponse(.forwarded(id: number, reply: reply), from: node, &store, &context)
+    }
+
+}

@@ -1,0 +1,201 @@
+import Foundation
+import MartletCausality
+import MartletControlPlane
+import MartletEssentials
+import MartletInjection
+import MartletMembership
+import MartletObjects
+import MartletPeerProtocol
+import MartletPlacement
+import MartletRESP
+import MartletRecords
+import Testing
+
+@testable import MartletEngine
+@testable import MartletSimulator
+
+/// The rules of ballots, each with a sequence of events that needs it. Each returns whether it has
+/// ended well.
+private enum CounterExamples {
+    static let all: [(bug: InjectedBug, play: @Sendable () throws -> Bool)] = [
+        (.mergesOnAcceptance, loserOfSetNX),
+        (.ignoresPromises, { try lateProposal(restartsAcceptor: false) }),
+        (.forgetsPromises, { try lateProposal(restartsAcceptor: true) }),
+        (.skipsAdoption, { try lostNotice(then: "INCR k", gives: "2") }),
+        (.readsPassIntents, { try lostNotice(then: "GET k", gives: "1") }),
+        (
+            .forgetsAcceptances,
+            { try lostNotice(restartsAcceptor: true, then: "GET k", gives: "1") }
+        ),
+        (.directBesideIntent, directProposalAfterLostNotice),
+        (.retryRepliesAtOnce, { try lateFirstAttempt(of: "LPOP k", releases: false) }),
+        (.ignoresReleases, { try lateFirstAttempt(of: "LPOP k", releases: true) }),
+        (.keepsStaleGrants, raisedBallot),
+    ]
+
+    /// Node 2 accepts node 1's proposal, which a majority without node 2 then rules out.
+    static func loserOfSetNX() throws -> Bool {
+        let stage = try StagedCluster()
+        try stage.sendUntilProposed("SET k loser NX", at: 1)
+        stage.hold(from: [2], to: [1, 3])
+        stage.pass(from: [1], to: [2])
+        _ = stage.cluster.network.takeHeld(.init(from: 1, to: 3))
+        stage.cut(2, from: [1, 3])
+        stage.restart(1)
+        stage.release(from: [1, 3], to: [1, 3])
+        let winner = try stage.ask("SET k winner NX", at: 3)
+        stage.heal(2, with: [1, 3])
+        stage.releaseAll()
+        stage.cluster.wait(ms: 2000)
+        // The context and one value.
+        return try winner == "OK"
+            && stage.test.ask("CONSISTENCY R ALL; DGET k").strings.dropFirst() == ["winner"]
+    }
+
+    /// Node 2 has promised node 3's ballot when a lower one arrives.
+    static func lateProposal(restartsAcceptor: Bool) throws -> Bool {
+        let stage = try StagedCluster()
+        stage.cluster.crash(1, losesPower: false)
+        stage.cluster.wait(ms: 100)
+        // It locks a majority, and finds nothing to write.
+        try stage.test.ask("DEL k", at: 3)
+        if restartsAcceptor { stage.restart(2) }
+        let late = ProposalTerms(
+            ballot: Ballot(counter: 1, node: stage.cluster[1].number), scope: 1, base: .zero,
+            isDirect: false)
+        return try stage.test.plane(2).store.acceptor.judge(
+            late, on: ObjectKey(Array("k".utf8)), version: .zero, hasLock: false) != .accept
+    }
+
+    /// Node 1 acknowledges an `INCR` that only node 2 has accepted, and crashes before its notice.
+    private static func acknowledgeWithoutNotice() throws -> StagedCluster {
+        let stage = try StagedCluster()
+        let (client, _) = try stage.sendUntilProposed("INCR k", at: 1)
+        stage.pass(from: [1], to: [2])
+        try #require(try stage.reply(client) == "1")
+        for node in [2, 3] { _ = stage.cluster.network.takeHeld(.init(from: 1, to: node)) }
+        return stage
+    }
+
+    static func lostNotice(
+        restartsAcceptor: Bool = false, then command: String, gives reply: String
+    ) throws -> Bool {
+        let stage = try acknowledgeWithoutNotice()
+        stage.cluster.crash(1, losesPower: false)
+        if restartsAcceptor { stage.restart(2) }
+        return try stage.ask(command, at: 3) == reply
+    }
+
+    static func directProposalAfterLostNotice() throws -> Bool {
+        let stage = try acknowledgeWithoutNotice()
+        stage.hold(from: [3], to: [1])
+        return try stage.ask("INCR k", at: 3) == "2"
+    }
+
+    /// The first attempt of a pop reaches its coordinator after the retry has found the list empty.
+    static func lateFirstAttempt(of command: String, releases: Bool) throws -> Bool {
+        let stage = try StagedCluster(nodes: 4)
+        let replicas = stage.test.replicas("k")
+        let origin = stage.nodes.filter { !replicas.contains($0) }[0]
+        try stage.test.ask("GET k", at: origin)
+        stage.hold(from: [origin], to: replicas)
+        let client = try stage.send(command, at: origin)
+        let slow = try #require(
+            stage.cluster.network.held.first {
+                $0.messages.contains { if case .forward = $0 { true } else { false } }
+            }?.to)
+        stage.release(from: [origin], to: replicas.filter { $0 != slow })
+        try #require(try stage.test.replies(client) == [.null])
+        try stage.test.ask("RPUSH k job", at: releases ? origin : slow)
+        stage.releaseAll()
+        stage.cluster.wait(ms: 100)
+        return try stage.ask("LLEN k", at: origin) == "1"
+    }
+
+    static func raisedBallot() throws -> Bool {
+        let stage = try StagedCluster(nodes: 5, n: 5)
+        try stage.send("SET k 0", at: 1)
+        // Only node 2 knows of a higher ballot.
+        stage.restart(2)
+        stage.cluster.wait(ms: 1000)
+        let messages = try stage.messages(of: "INCR k", at: 5)
+        let asked = messages.compactMap {
+            if case .lock(_, _, let mode, _, _) = $0 { mode.ballot } else { nil }
+        }
+        let proposed = messages.compactMap {
+            if case .propose(_, _, let write) = $0 { write.terms?.ballot } else { nil }
+        }
+        // Two peers were asked to promise it, or the first has raised a ballot to it.
+        return asked.count >= 2 && asked[asked.count - 2].counter + 1 >= proposed[0].counter
+    }
+}
+
+@Suite struct BallotTests {
+    private let key = ObjectKey(Array("k".utf8))
+
+    @Test(arguments: CounterExamples.all.map(\.bug))
+    func `a counter-example ends well, and only with its rule`(bug: InjectedBug) throws {
+        let play = try #require(CounterExamples.all.first { $0.bug == bug }).play
+        #expect(try play())
+        #expect(try !injecting(bug, play))
+    }
+
+    @Test func `a replica finishes an intent that stays open`() throws {
+        let stage = try StagedCluster()
+        try stage.sendUntilProposed("SET k v", at: 1)
+        stage.hold(from: [2], to: [1])
+        stage.pass(from: [1], to: [2])
+        stage.cluster.crash(1, losesPower: false)
+        #expect(stage.cluster.held(key, by: 2)?.hasValue != true)
+        stage.cluster.wait(ms: 1500)
+        for node in [2, 3] {
+            #expect(stage.cluster.held(key, by: node)?.hasValue == true)
+            #expect(stage.cluster[node].disk.ballots?.accepted.isEmpty == true)
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `a pop outlasts its deadline, and takes one element`(wasAccepted: Bool) throws {
+        let stage = try StagedCluster()
+        try stage.send("RPUSH k a b", at: 1)
+        let (client, _) = try stage.sendUntilProposed("LPOP k", at: 1)
+        stage.hold(from: [2, 3], to: [1])
+        if wasAccepted { stage.pass(from: [1], to: [2, 3]) }
+        stage.cut(1, from: [2, 3])
+        stage.cluster.wait(ms: 20_000)
+        #expect(client.openCount == 1)
+        stage.heal(1, with: [2, 3])
+        stage.releaseAll()
+        #expect(try stage.reply(client) == "a")
+        #expect(try stage.test.ask("LRANGE k 0 -1", at: 2).strings == ["b"])
+    }
+
+    @Test(arguments: 0...2)
+    func `a forwarded pipeline runs once and in order although its coordinator crashes`(
+        acceptances: Int
+    ) throws {
+        let stage = try StagedCluster(nodes: 4)
+        let replicas = stage.test.replicas("k")
+        let origin = stage.nodes.filter { !replicas.contains($0) }[0]
+        try stage.test.ask("GET k", at: origin)
+        let (client, coordinator) = try stage.sendUntilProposed(
+            "APPEND k a; APPEND k b; APPEND k c; GET k", at: origin)
+        let others = replicas.filter { $0 != coordinator }
+        stage.hold(from: others, to: [coordinator])
+        stage.pass(from: [coordinator], to: Array(others.prefix(acceptances)))
+        for node in stage.nodes {
+            _ = stage.cluster.network.takeHeld(.init(from: coordinator, to: node))
+        }
+        stage.cluster.crash(coordinator, losesPower: false)
+        #expect(try stage.test.replies(client).map(\.summary) == ["1", "2", "3", "abc"])
+    }
+
+    @Test func `a version adds at most 16 bytes to a record`() throws {
+        let stage = try StagedCluster()
+        try stage.send("SET k v", at: 1)
+        var object = try #require(stage.cluster.held(key, by: 2))
+        let size = object.encoded().count
+        object.versions = Versions()
+        #expect(1...16 ~= size - object.encoded().count)
+    }
+}
