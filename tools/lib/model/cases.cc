@@ -3,201 +3,150 @@
 namespace model {
 namespace {
 
-constexpr Keys x = only(0);
-constexpr Keys y = only(1);
-constexpr Nodes a = only(0);
-constexpr Nodes b = only(1);
-constexpr Nodes c = only(2);
-constexpr Nodes d = only(3);
-constexpr Nodes e = only(4);
+constexpr Set both = only(x) | only(y);
 
-Request get(Keys key = x) { return {Kind::get, key, 0}; }
-Request set(Keys key = x) { return {Kind::set, key, key}; }
-Request update() { return {Kind::update, x, x}; }
+Command get(Node node, KeyName key = x) { return {Operation::get, {node}, only(key)}; }
+Command set(Node node, KeyName key = x) { return {Operation::set, {node}, only(key)}; }
+Command update(Node node, KeyName key = x) { return {Operation::update, {node}, only(key)}; }
+Command pop(Node node) { return {Operation::pop, {node}}; }
 
-// A transaction that reads both keys.
-Request writing(Keys written) { return {Kind::transaction, x | y, written}; }
-
-// A transaction that writes x, and another key that no other command uses.
-Request writingMore() { return {Kind::transaction, x, x | y}; }
-
-Request forwarded(Request request) {
-    request.isForwarded = true;
-    return request;
+// It reads both keys, through these coordinators.
+Command transaction(Set written, Node ofX, Node ofY) {
+    return {Operation::transaction, {ofX, ofY}, written};
 }
 
-Request then(Request request) {
-    request.followsPrevious = true;
-    return request;
+// Only its branch on x is modelled.
+Command transaction(Node node) { return {Operation::transaction, {node}}; }
+
+Command forwarded(Command command, std::vector<Node> retries = {}) {
+    command.isForwarded = true;
+    command.coordinators.insert(command.coordinators.end(), retries.begin(), retries.end());
+    return command;
 }
 
-const EnumSet<Fault> noFault;
-const EnumSet<Fault> lostLocks = {Fault::lostLocks};
-const EnumSet<Fault> timeouts = {Fault::lostLocks, Fault::timeouts};
-const EnumSet<Fault> restarts = {Fault::lostLocks, Fault::timeouts, Fault::restarts};
-const EnumSet<Fault> death = {Fault::death};
+Command then(Command command, Order order = Order::afterReply) {
+    command.order = order;
+    return command;
+}
 
-class Catalog {
-public:
-    std::vector<Case> cases;
+Command during(Stage stage, Command command) {
+    command.stages = only(stage);
+    return command;
+}
 
-    // Adds a scenario in which every property holds. The variants that follow refer to it.
-    Catalog& holds(const std::string& name, Cluster cluster, std::vector<Request> requests,
-                   EnumSet<Fault> faults, Extra extra = Extra::none) {
-        base = {name, Verdict::holds, {cluster, std::move(requests), faults, {}, extra}};
-        cases.push_back(base);
-        return *this;
-    }
-
-    Catalog& without(Rule rule, const std::string& name, Verdict expected) {
-        cases.push_back({base.name + "/" + name, expected, base.scenario});
-        cases.back().scenario.removed = {rule};
-        return *this;
-    }
-
-    // Adds a scenario that shows where the guarantee ends, with every rule in force.
-    void limit(const std::string& name, Verdict expected, const Scenario& scenario) {
-        cases.push_back({name, expected, scenario});
-    }
-
-private:
-    Case base;
+struct Variant {
+    const char* name;
+    Rule removed;
 };
 
-void addSingleKey(Catalog& catalog) {
-    catalog.holds("key/three-writes", Cluster::three, {update(), update(), set()}, restarts);
-    catalog.holds("key/writes", Cluster::three, {update(), set()}, restarts)
-        .without(Rule::grantShowsCopy, "grant-hides-copy", Verdict::conflict)
-        .without(Rule::lockExcludesProposals, "accept-beside-lock", Verdict::conflict)
-        .without(Rule::recordHasSeenCopy, "accept-unseen", Verdict::conflict)
-        .without(Rule::ownLockOutlastsProposal, "own-lock-lost", Verdict::conflict);
-    catalog.holds("key/read", Cluster::three, {update(), set(), get()}, restarts);
-    catalog.holds("key/reads", Cluster::three, {set(), get(), get()}, restarts)
-        .without(Rule::readRepair, "no-read-repair", Verdict::stale);
-    catalog.holds("key/stored", Cluster::three, {update(), update(), set()}, lostLocks,
-                  Extra::everyStoredWrite);
-    catalog.holds("key/five", Cluster::five, {update().at(a), set().at(e)}, restarts)
-        .without(Rule::decideByMajority, "one-acceptance", Verdict::conflict);
-    catalog.holds("key/five-stored", Cluster::five, {update(), set()}, noFault,
-                  Extra::everyStoredWrite)
-        .without(Rule::proposeOnlyForMajority, "propose-anywhere", Verdict::conflict);
+#define WITHOUT(rule) Variant{#rule, Rule::rule}
+
+// Adds a case that keeps the guarantee, and variants of it that do not.
+void add(std::vector<Case>& cases, const std::string& name, Scenario scenario,
+         std::vector<Variant> variants = {}) {
+    cases.push_back({name, scenario, false});
+    for (const Variant& variant : variants) {
+        scenario.removed = variant.removed;
+        cases.push_back({name + "/without-" + variant.name, scenario, true});
+    }
 }
 
-void addMoves(Catalog& catalog) {
-    catalog.holds("move/restarts", Cluster::moving, {update(), set()}, restarts);
-    catalog.holds("move/writes", Cluster::moving, {update(), set()}, lostLocks)
-        .without(Rule::jointStage, "no-joint-stage", Verdict::conflict)
-        .without(Rule::streamToNewReplica, "no-streaming", Verdict::conflict)
-        .without(Rule::streamAfterOldStage, "early-streaming", Verdict::conflict)
-        .without(Rule::moveWaitsForProposals, "skip-proposals", Verdict::conflict)
-        .without(Rule::moveWaitsForLockRounds, "skip-lock-rounds", Verdict::conflict)
-        .without(Rule::repairDecidesOnlyIfAnyAcceptanceWould, "any-repair-decides",
-                 Verdict::conflict);
-    catalog.holds("move/reads", Cluster::moving, {set(), get(), then(get())}, timeouts)
-        .without(Rule::moveWaitsForReads, "skip-reads", Verdict::stale);
-    catalog.holds("move/transaction", Cluster::moving, {writingMore(), set()}, lostLocks)
-        .without(Rule::moveWaitsForIntents, "skip-intents", Verdict::conflict);
-    catalog.holds("move/two-keys", Cluster::moving,
-                  {writing(y).at(c | d), set(x), then(get(y))}, lostLocks);
+void addKeyCases(std::vector<Case>& cases) {
+    add(cases, "key/updates", {{update(A), update(B)}, 2, restarts},
+        {WITHOUT(promisesRefuse), WITHOUT(mergeOnlyChosen), WITHOUT(adoption),
+         WITHOUT(adoptHighest), WITHOUT(coordinatorPromises), WITHOUT(ownProposalBlocks),
+         WITHOUT(directNeedsNoIntent), WITHOUT(directIncludesCopy), WITHOUT(restartKeepsPromises),
+         WITHOUT(restartKeepsIntents), WITHOUT(doubtsAreSettled), WITHOUT(settlementProposes),
+         WITHOUT(duplicatesAreDropped)});
+    add(cases, "key/settlements", {{update(A), update(B)}, 2, lateWrites | settlements});
+    add(cases, "key/one-coordinator", {{update(A), update(A)}, 2, restarts});
+    add(cases, "key/durable", {{update(A), update(B)}, 2, restarts | storedOwnIntent});
+    add(cases, "key/three", {{update(A), set(B), pop(C)}, 1});
+    add(cases, "key/read", {{update(A), set(B), get(C)}, 1},
+        {WITHOUT(readAwaitsOwnIntent), WITHOUT(readAwaitsPeerIntent)});
+    add(cases, "five/updates", {{update(A), update(E)}, 1, fiveReplicas | shortDeadlines},
+        {WITHOUT(choiceNeedsMajority), WITHOUT(raiseRestartsRound)});
+    add(cases, "five/doubt", {{update(A), then(update(E))}, 1, fiveReplicas},
+        {WITHOUT(directIsLastPromise)});
+    add(cases, "five/set", {{update(A), set(E)}, 0, fiveReplicas});
+    add(cases, "five/read", {{update(A), get(E)}, 1, fiveReplicas | shortDeadlines});
 }
 
-void addTransactions(Catalog& catalog) {
-    catalog.holds("transaction/set", Cluster::three, {writingMore(), set()}, restarts)
-        .without(Rule::intentRefusesWrites, "write-beside-intent", Verdict::conflict)
-        .without(Rule::intentNeedsLock, "intent-without-lock", Verdict::conflict)
-        .without(Rule::intentsOnMajority, "one-intent", Verdict::conflict)
-        .without(Rule::intentSurvivesRestart, "intent-in-memory", Verdict::conflict)
-        .without(Rule::intentEndsByMerging, "drop-without-merging", Verdict::conflict);
-    catalog.holds("transaction/gets", Cluster::three, {writing(x | y), get(x), then(get(y))},
-                  restarts)
-        .without(Rule::intentRefusesReads, "read-beside-intent", Verdict::stale)
-        .without(Rule::intentEndsByMerging, "drop-without-merging", Verdict::stale);
-    catalog.holds("transaction/two", Cluster::three, {writing(x | y), writing(x | y)}, restarts,
-                  Extra::everyStoredWrite);
-    catalog.holds("transaction/audit", Cluster::three, {writing(x | y), writing(0)}, restarts);
-    catalog.holds("transaction/skew", Cluster::three, {writing(x), writing(y)}, restarts)
-        .without(Rule::confirmReadKeys, "no-confirmation", Verdict::cycle);
-    catalog.holds("transaction/set-get", Cluster::three, {writing(y), set(x), then(get(y))},
-                  restarts)
-        .without(Rule::transactionLockRefusesReads, "read-beside-lock", Verdict::cycle)
-        .without(Rule::oneKeyCommitNeedsLock, "commit-without-lock", Verdict::cycle);
-    catalog.holds("transaction/read-key", Cluster::three, {set(x), writing(y), then(get(x))},
-                  timeouts)
-        .without(Rule::repairReadKeys, "no-repair", Verdict::stale);
-    catalog.holds("transaction/one-key", Cluster::three, {writing(x), set(x), get(x)}, restarts);
-    catalog.holds("transaction/snapshot", Cluster::three, {writing(0), set(x), then(set(y))},
-                  restarts);
-    catalog.holds("transaction/four", Cluster::three,
-                  {writing(x | y), set(x), get(y), then(get(x))}, lostLocks);
+void addReceiptCases(std::vector<Case>& cases) {
+    const Command retriedPop = forwarded(pop(A), {B});
+    add(cases, "receipt/pop", {{retriedPop}, 3, initialElement | restarts},
+        {WITHOUT(retryFindsReceipt)});
+    add(cases, "receipt/retries", {{forwarded(pop(A), {B, C})}, 1, initialElement});
+    add(cases, "receipt/empty", {{retriedPop, update(C)}, 1, restarts},
+        {WITHOUT(firstAttemptFindsReceipt), WITHOUT(retryAlwaysProposes),
+         WITHOUT(onlyLastAttemptReplies)});
+    add(cases, "receipt/release",
+        {{retriedPop, then(forwarded(update(C), {A}))}, 1, initialElement},
+        {WITHOUT(releaseStaysInHead)});
+    add(cases, "receipt/pipeline",
+        {{retriedPop, then(forwarded(update(A)), Order::pipelined)}, 1, initialElement},
+        {WITHOUT(laterWriteRulesOut)});
 }
 
-void addReceipts(Catalog& catalog) {
-    const Request pop = forwarded(update());
-    catalog.holds("receipt/alone", Cluster::three, {pop}, restarts)
-        .without(Rule::inquiryFences, "no-fence", Verdict::twice)
-        .without(Rule::retryNeedsEveryFence, "one-fence", Verdict::twice)
-        .without(Rule::restartAnswersUnknown, "restart-answers", Verdict::twice)
-        .without(Rule::restartRefusesEarlierRequests, "restart-accepts", Verdict::twice);
-    catalog.holds("receipt/timeouts", Cluster::three, {pop, update()}, timeouts)
-        .without(Rule::droppingNotesActor, "no-fresh-actor", Verdict::conflict)
-        .without(Rule::recheckNeedsRecord, "recheck-without-record", Verdict::conflict)
-        .without(Rule::recheckAwaitsLock, "recheck-beside-lock", Verdict::conflict);
-    catalog.holds("receipt/restarts", Cluster::three, {pop, set()}, restarts)
-        .without(Rule::recheckSeesRestart, "restart-unnoticed", Verdict::conflict)
-        .without(Rule::recheckAwaitsOwnProposal, "recheck-beside-proposal", Verdict::conflict);
-    catalog.holds("receipt/update", Cluster::three, {pop, update()}, restarts);
-    catalog.holds("receipt/reads", Cluster::three, {forwarded(set()), get(), then(get())},
-                  restarts);
-    catalog.holds("receipt/two", Cluster::three, {pop, forwarded(set())}, timeouts);
-    catalog.holds("receipt/two-restarts", Cluster::three, {pop.at(a), forwarded(set()).at(c)},
-                  restarts);
-    catalog.holds("receipt/three", Cluster::three, {pop.at(a), update().at(b), set().at(c)},
-                  timeouts);
-    catalog.holds("receipt/five", Cluster::five, {pop.at(a), update().at(e)}, {Fault::timeouts});
-    catalog.holds("receipt/transaction", Cluster::three, {pop.at(a), writingMore()}, restarts)
-        .without(Rule::recheckAwaitsIntent, "recheck-beside-intent", Verdict::conflict);
-    catalog.holds("receipt/move", Cluster::moving, {pop.at(a), set().at(d)}, timeouts)
-        .without(Rule::requestKeepsStage, "stage-changes", Verdict::twice)
-        .without(Rule::laterStageAnswersUnknown, "later-stage-answers", Verdict::conflict)
-        .without(Rule::resendChangesOnlyIfAnyAcceptanceDecides, "any-resend-changes",
-                 Verdict::conflict);
+void addPurgeCases(std::vector<Case>& cases) {
+    constexpr unsigned purging = initialElement | purge;
+    add(cases, "purge/update", {{pop(A), update(B)}, 2, purging},
+        {WITHOUT(purgeNeedsAllReplicas), WITHOUT(purgeAwaitsDoubts)});
+    add(cases, "purge/read", {{pop(A), update(B), get(C)}, 1, purging | shortDeadlines},
+        {WITHOUT(purgeOutlastsMessages)});
+    add(cases, "purge/retry", {{forwarded(pop(A), {C}), update(B)}, 1, purging},
+        {WITHOUT(purgeAwaitsTickets)});
+    add(cases, "purge/moved", {{pop(A), then(update(B))}, 0, purging | move},
+        {WITHOUT(purgeRaisesFloor)});
 }
 
-void addDeaths(Catalog& catalog) {
-    const Request pop = forwarded(update());
-    catalog.holds("death/set", Cluster::three, {pop, set()}, death, Extra::definiteReply)
-        .without(Rule::repairDecides, "repair-never-decides", Verdict::noReply)
-        .without(Rule::resendCarriesNotedActors, "resend-unchanged", Verdict::noReply);
-    catalog.holds("death/two", Cluster::three, {pop, pop}, death, Extra::definiteReply)
-        .without(Rule::resendDisplacesOwnRound, "no-displacement", Verdict::noReply);
-    catalog.holds("death/forwarded-set", Cluster::three, {pop, forwarded(set())}, death,
-                  Extra::definiteReply);
-    catalog.holds("death/three", Cluster::three, {pop, update(), set()}, death,
-                  Extra::definiteReply);
+void addMoveCases(std::vector<Case>& cases) {
+    add(cases, "move/updates", {{update(C), update(D)}, 1, move | shortDeadlines},
+        {WITHOUT(jointMajorities), WITHOUT(newcomerIsCompared)});
+    add(cases, "move/staying", {{update(A), update(B)}, 0, move});
+    add(cases, "move/doubt", {{update(A)}, 2, move});
+    add(cases, "move/read", {{update(C), get(D)}, 1, move | shortDeadlines});
+    add(cases, "move/across",
+        {{during(seeding, update(C)), during(moved, update(D)), then(during(moved, get(A)))}, 1,
+         move | shortDeadlines},
+        {WITHOUT(stageAwaitsIntents), WITHOUT(stageRefusesEarlier)});
+    add(cases, "move/retry", {{forwarded(pop(C), {D})}, 0, initialElement | move});
 }
 
-void addLimits(Catalog& catalog) {
-    const Extra stored = Extra::everyStoredWrite;
-    catalog.limit("limit/unknown-write", Verdict::conflict,
-                  {Cluster::three, {update(), update()}, timeouts, {}, stored});
-    catalog.limit("limit/unknown-skew", Verdict::cycle,
-                  {Cluster::three, {writing(x), writing(y)}, timeouts, {}, stored});
-    const std::vector<Request> updates = {update().at(a), update().at(e)};
-    catalog.limit("limit/death-of-five", Verdict::noReply,
-                  {Cluster::five, updates, death, {}, Extra::definiteReply});
+void addTransactionCases(std::vector<Case>& cases) {
+    constexpr unsigned removal = decisionRemoval;
+    add(cases, "transaction/update", {{transaction(A), update(B)}, 2, restarts | removal},
+        {WITHOUT(prepareNeedsLock), WITHOUT(preparedBlocksWriters), WITHOUT(commitHasVersion),
+         WITHOUT(abortWins), WITHOUT(dropRefusesDirect)});
+    add(cases, "transaction/two", {{transaction(A), transaction(B), get(C)}, 0, removal});
+    add(cases, "transaction/reads",
+        {{transaction(both, A, A), get(B, y), then(get(C, x))}, 0, decisionRemoval},
+        {WITHOUT(preparedBlocksReads), WITHOUT(decisionOutlivesWrites),
+         WITHOUT(dropRefusesEarlierRounds)});
+    add(cases, "transaction/restart",
+        {{transaction(both, A, A), get(B, y), then(get(C, x))}, 1, restarts | removal},
+        {WITHOUT(reconnectRestartsRounds)});
+    add(cases, "transaction/skew", {{transaction(only(x), A, A), transaction(only(y), B, B)}},
+        {WITHOUT(readLocksAreConfirmed)});
+    add(cases, "transaction/read-key", {{transaction(only(y), A, A), update(B)}, 1});
+    add(cases, "transaction/retry",
+        {{forwarded(pop(A), {B}), transaction(C)}, 0, initialElement | removal});
+    add(cases, "transaction/five", {{transaction(A), set(E)}, 0, fiveReplicas | removal});
+    add(cases, "transaction/move", {{transaction(C), update(D)}, 0, move | removal});
+    add(cases, "transaction/purge",
+        {{pop(A), transaction(B)}, 2, initialElement | purge | removal});
 }
 
 }  // namespace
 
 std::vector<Case> allCases() {
-    Catalog catalog;
-    addSingleKey(catalog);
-    addMoves(catalog);
-    addTransactions(catalog);
-    addReceipts(catalog);
-    addDeaths(catalog);
-    addLimits(catalog);
-    return catalog.cases;
+    std::vector<Case> cases;
+    addKeyCases(cases);
+    addReceiptCases(cases);
+    addPurgeCases(cases);
+    addMoveCases(cases);
+    addTransactionCases(cases);
+    return cases;
 }
 
 }  // namespace model

@@ -1,16 +1,16 @@
-// The scenarios that `tools/soak model` searches, each with the result that it must have.
+// The cases that a run searches.
 #pragma once
 
 #include <string>
 
-#include "properties.h"
+#include "scenario.h"
 
 namespace model {
 
 struct Case {
     std::string name;
-    Verdict expected;
     Scenario scenario;
+    bool expectsViolation;
 };
 
 std::vector<Case> allCases();

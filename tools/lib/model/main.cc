@@ -13,11 +13,12 @@ bool isChosenBy(const model::Case& candidate, const std::string& prefix) {
 
 bool passes(const model::Case& chosen, bool showsTrace) {
     const model::Result result = model::search(chosen.scenario);
-    const bool isExpected = result.verdict == chosen.expected;
-    std::printf("%-58s %9zu states  %s", chosen.name.c_str(), result.stateCount,
-                nameOf(result.verdict));
-    if (!isExpected) std::printf("  FAILED, expected: %s", nameOf(chosen.expected));
-    std::printf("\n");
+    const bool isExpected =
+        chosen.expectsViolation ? result.isViolated : !result.isViolated && result.answersAll;
+    const char* verdict =
+        result.isViolated ? "counter-example" : result.answersAll ? "ok" : "no reply";
+    std::printf("%-56s %9zu states  %s%s\n", chosen.name.c_str(), result.stateCount, verdict,
+                isExpected ? "" : "  FAILED");
     if (showsTrace || !isExpected) {
         for (const std::string& line : result.trace) std::printf("    %s\n", line.c_str());
     }

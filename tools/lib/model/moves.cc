@@ -1,57 +1,57 @@
-// A move that replaces replica C by D. The search starts when the joint stage has been announced.
-// Each round picks any stage that its coordinator may believe in, and keeps it.
+// Majorities, and a move from {A, B, C} to {A, B, D}.
+//
+// A stage begins once all nodes know the previous one. So each node is in one of the last two, and
+// the model lets every node use and accept both.
 #include "protocol.h"
 
 namespace model {
+namespace {
 
-bool Protocol::mayStartIn(Stage stage) const {
-    if (stage == Stage::old) return !now.hasOldStageEnded;
-    if (scenario.cluster != Cluster::moving) return false;
-    if (stage == Stage::joint) return true;
-    if (!follows(Rule::jointStage)) return true;
-    return now.hasOldStageEnded && (now.hasStreamed || !follows(Rule::streamToNewReplica));
+constexpr Set oldPrimaries = only(A) | only(B) | only(C);
+constexpr Set newPrimaries = only(A) | only(B) | only(D);
+
+bool isMajorityOf(Set primaries, Set nodes) {
+    return 2 * __builtin_popcount(nodes & primaries) > __builtin_popcount(primaries);
 }
 
-bool Protocol::holdsBackMove(int id, int key) const {
-    const Branch& branch = branchOf(id, key);
-    if (branch.stage != Stage::old) return false;
-    switch (now.commands[id].phase) {
-    case Phase::collecting:
-        if (!branch.granted && !branch.isEvaluated) return false;
-        if (scenario.requests[id].kind == Kind::get) return follows(Rule::moveWaitsForReads);
-        return follows(Rule::moveWaitsForLockRounds);
-    case Phase::preparing:
-        return true;
-    case Phase::proposing:
-        return follows(Rule::moveWaitsForProposals);
-    default:
-        for (const Replica& replica : now.replicas[key]) {
-            if (replica.intent == id) return follows(Rule::moveWaitsForIntents);
-        }
-        return false;
-    }
+}  // namespace
+
+Set Protocol::holders(int stage) const {
+    if (!scenario.has(move)) return only(nodeCount) - 1;
+    return (stage == moved ? 0 : oldPrimaries) | (stage == seeding ? 0 : newPrimaries);
 }
 
-void Protocol::runMove() {
-    constexpr int leaving = 2;
-    constexpr int joining = 3;
+bool Protocol::isReadMajority(Set nodes, int stage) const {
+    if (!scenario.has(move)) return isMajorityOf(holders(stage), nodes);
+    return isMajorityOf(stage < serving ? oldPrimaries : newPrimaries, nodes);
+}
 
-    bool mayEnd = !now.hasOldStageEnded;
-    for (int id = 0; id < scenario.commandCount(); id++) {
-        for (int key : Each(scenario.requests[id].keys)) mayEnd = mayEnd && !holdsBackMove(id, key);
+bool Protocol::isMajority(Set nodes, int stage) const {
+    if (stage == seeding || stage == moved || !follows(Rule::jointMajorities)) {
+        return isReadMajority(nodes, stage);
     }
-    if (mayEnd) step("the old stage ends", nobody, nobody, nobody).hasOldStageEnded = true;
+    return isMajorityOf(oldPrimaries, nodes) && isMajorityOf(newPrimaries, nodes);
+}
 
-    if (now.hasStreamed || (!now.hasOldStageEnded && follows(Rule::streamAfterOldStage))) return;
-    // D streams from any majority of the old replicas. Repair covers streaming from all three.
-    for (int skipped = 0; skipped <= leaving; skipped++) {
-        State& next = step("streaming ends", nobody, nobody, joining);
-        next.hasStreamed = true;
-        for (int key = 0; key < keysMax; key++) {
-            for (int source : Each(members(Stage::old) & ~only(skipped))) {
-                merge(next, key, joining, now.replicas[key][source].copy);
-            }
+int Protocol::oldestStage(const State& state) const {
+    return state.stage == seeding || state.isPurging ? state.stage : state.stage - 1;
+}
+
+void Protocol::advanceMove() {
+    if (now.stage == moved) return;
+    for (int task = 0; task < int(roles.size()); task++) {
+        if (now.tasks[task].isInRound() && now.tasks[task].round.stage < now.stage) return;
+    }
+    for (const Key& key : now.keys) {
+        for (const Replica& replica : key.replicas) {
+            const bool isEarlier = replica.hasIntent() && replica.intentStage < now.stage;
+            if (isEarlier && follows(Rule::stageAwaitsIntents)) return;
         }
+    }
+    State& next = step("the move's next stage begins", -1, -1);
+    if (++next.stage != serving || !follows(Rule::newcomerIsCompared)) return;
+    for (int key = 0; key < keyCount; key++) {
+        for (int node : {A, B, C}) merge(next, key, D, now.keys[key].replicas[node].copy);
     }
 }
 

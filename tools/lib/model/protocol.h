@@ -1,12 +1,8 @@
-// The protocol as a next-state relation.
+// The steps that can follow a state. docs/internals/ballots.md describes the protocol.
 //
-// A step is what one node does on one message. Messages are not stored: a request can take effect
-// at any time while its sender could have it in flight, or never, which covers delay, loss and
-// resending. A response is recorded at once, and its receiver acts on it at any later time. A
-// refusal changes nothing, so it is a step that is not enabled.
+// A request and its effect on the round are one step, and acting on the responses is a later one.
+// A message is lost or refused if its step is never taken.
 #pragma once
-
-#include <vector>
 
 #include "state.h"
 
@@ -14,103 +10,110 @@ namespace model {
 
 struct Step {
     const char* action;
-    int command;
-    int key;
-    int node;
+    int task;  // Or -1.
+    int node;  // Or -1.
     State state;
+};
+
+// What a task is for. The last task is the replicas' settlement, and has no command.
+struct Role {
+    int command;
+    int attempt;
 };
 
 class Protocol {
 public:
-    explicit Protocol(const Scenario& scenario) : scenario(scenario) {}
-
-    // The result is valid until the next call.
-    const std::vector<Step>& stepsFrom(const State& state);
-
-private:
-    // protocol.cc: what all commands share
-    State& step(const char* action, int command, int key, int node);
-    Nodes members(Stage stage) const;
-    bool isMajority(Stage stage, Nodes nodes) const;
-    bool isOnMajority(Stage stage, int key, Context context) const;
-    bool isVacant(int key, int node) const;
-    bool hasEvaluatedOwn(int key, int node) const;
-    void begin(State& next, int id) const;
-    void forEachStart(int id, int key, void (Protocol::*proceed)(int, int, const Branch&));
-    void merge(State& next, int key, int node, Context context) const;
-    void release(State& next, int id) const;
-    void read(int id, int key, const Branch& branch);
-    void lock(int id, int key, const Branch& branch);
-    void repair(int id, int key);
-    void crash(int node, bool isForGood);
-
-    // proposals.cc
-    void runLockRound(int id, int key);
-    bool isQueued(int id, int key, int coordinator) const;
-    Nodes targetsOf(const Branch& branch) const;
-    void deliverProposal(int id, int key, int node);
-    Context resentContext(int id, int key) const;
-    Nodes decisiveTargets(const Branch& branch) const;
-    bool isDecidedByRepair(int id, int key) const;
-    void concludeProposal(int id, int key);
-    void decide(State& next, int id) const;
-    void giveUp(int id, int key);
-
-    // transactions.cc
-    void runTransaction(int id);
-    void prepare(int id, int key, int node);
-    bool isPrepared(int id, int key) const;
-    void commit(int id);
-    void recover(int id, int key);
-
-    // receipts.cc
-    void runOrigin(int id, int key);
-    void inquire(int id, int key);
-    void recheck(int id, int key);
-    bool answersUnknown(int id, int key, int node) const;
-    bool isContestPossible(int id, int key, int node) const;
-    bool isFenced(int id, int node) const;
-    void connect(State& next, int one, int other) const;
-
-    // moves.cc
-    bool mayStartIn(Stage stage) const;
-    bool holdsBackMove(int id, int key) const;
-    void runMove();
-
-    // reduction.cc
-    void reduce(State& state) const;
-    void startOver(State& state, int id) const;
-    bool isDoomed(const State& state, int id) const;
-    bool needsMajorityOfLocks(int id, int key) const;
-    void reduceAbandoned(State& state, int id) const;
-    void reduceReceipt(State& state, int id) const;
-
-    bool follows(Rule rule) const { return scenario.follows(rule); }
-    bool allows(Fault fault) const { return scenario.faults.has(fault); }
-    bool isAlive(int node) const { return !has(now.dead, node); }
-    bool isTransaction(int id) const { return scenario.requests[id].kind == Kind::transaction; }
-    const Branch& branchOf(int id, int key) const { return now.commands[id].branches[key]; }
-    Context recordOf(int id, int key) const { return branchOf(id, key).seen | only(id); }
+    explicit Protocol(const Scenario& scenario);
 
     const Scenario& scenario;
-    State now;
-    std::vector<Step> steps;
-};
+    const int nodeCount;
+    int keyCount = 1;
+    std::vector<Role> roles;
 
-constexpr int firstOf(unsigned set) { return __builtin_ctz(set); }
+    const State& initial() const { return first; }
+    // Valid until the next call.
+    std::vector<Step>& stepsFrom(const State& state);
 
-// The members of a bit set in ascending order: `for (int node : Each(nodes))`.
-class Each {
-public:
-    explicit Each(unsigned set) : rest(set) {}
-    Each begin() const { return *this; }
-    Each end() const { return Each(0); }
-    int operator*() const { return firstOf(rest); }
-    void operator++() { rest &= rest - 1; }
-    bool operator!=(Each other) const { return rest != other.rest; }
+    // moves.cc
+    bool isMajority(Set nodes, int stage) const;
+    bool isReadMajority(Set nodes, int stage) const;
+    Set holders(int stage) const;
+    int oldestStage(const State& state) const;
+
+    // proposals.cc
+    Value valueOf(const Record& record) const;
 
 private:
-    unsigned rest;
+    State first{};
+    State now{};
+    std::vector<Step> steps;
+
+    // protocol.cc
+    State& step(const char* action, int task, int node);
+    bool follows(Rule rule) const { return scenario.follows(rule); }
+    bool isSettler(int task) const { return roles[task].command < 0; }
+    const Command& commandOf(int task) const { return scenario.commands[roles[task].command]; }
+    bool runs(int task, Operation operation) const;
+    const Replica& replicaOf(int task, int node) const;
+    bool mayBegin(int task) const;
+    void send(State& state, int command) const;
+    Round& beginRound(State& state, int task, Phase phase, int stage) const;
+    void endRound(State& state, int task, Phase phase) const;
+    void answer(State& state, int task, Reply reply) const;
+    void merge(State& state, int key, int node, const Record& record) const;
+    void repair(int key, int node);
+    void restart(int node);
+
+    // locks.cc
+    std::vector<Ballot> ballotsAbove(Ballot least, int key) const;
+    bool isBlocked(int key, int node) const;
+    void beginLocking(int task, int stage);
+    void continueLocking(int task);
+    void grant(State& state, int task, int node) const;
+    void open(int task);
+    void beginSettlement(int task);
+
+    // reads.cc
+    bool refusesReads(const Replica& replica) const;
+    void beginRead(int task, int stage);
+    void continueRead(int task);
+
+    // proposals.cc
+    bool apply(int task, Record& record) const;
+    void evaluate(State& state, int task) const;
+    void propose(State& state, int task, Purpose purpose, Record record) const;
+    Set targetsOf(const Task& task) const;
+    void proposeDirectly(int task, int stage);
+    State* accept(const Proposal& proposal, const char* action, int task, int node);
+    void continueProposal(int task);
+    void choose(int task);
+
+    // doubts.cc
+    void leaveStray(State& state, const Proposal& proposal) const;
+    void abandon(int task);
+    void resolveDoubt(State& state, int task, const Record& settled) const;
+    void deliverStrays();
+
+    // receipts.cc
+    bool isRetry(int task) const;
+    Reply findReceipt(int ticket, const Record& record) const;
+    void addReceipt(int ticket, Reply reply, Record& record) const;
+    void evaluateForwarded(State& state, int task, Record record) const;
+
+    // purge.cc
+    void beginPurge();
+    void continuePurge();
+
+    // moves.cc
+    void advanceMove();
+
+    // transactions.cc
+    bool writes(int branch) const;
+    void beginBranch(State& state, int branch, Record record) const;
+    void continueTransaction(int command);
+    void prepare(int branch);
+    void refuseEarlierRounds(State& state, int key, int node) const;
+    void finish(int branch, Decision decision);
 };
 
 }  // namespace model

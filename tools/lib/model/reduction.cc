@@ -1,136 +1,132 @@
-// Maps a state to a simpler one that can show every violation that it could.
-//
-// A round or transaction that fails without storing anything has only made others wait. So in a
-// search for violated invariants it becomes a command that has not begun, and may begin again.
-#include "protocol.h"
+// Besides the reductions here, a round that fails and a proposal that all replicas refuse are no
+// steps. They leave only promises, which refuse more, and merged copies, which repair brings too.
+// So the search covers their commands by letting them begin later.
+#include "reduction.h"
+
+#include <cassert>
+#include <cstring>
 
 namespace model {
+namespace {
 
-void Protocol::reduce(State& state) const {
-    for (int id = 0; id < scenario.commandCount(); id++) {
-        const Request& request = scenario.requests[id];
-        Command& command = state.commands[id];
-        if (command.phase == Phase::idle) continue;
-        if (request.isForwarded) reduceReceipt(state, id);
-        if (command.phase == Phase::abandoned) reduceAbandoned(state, id);
-        if (allows(Fault::lostLocks) && isDoomed(state, id)) startOver(state, id);
-
-        for (int key : Each(request.keys)) {
-            Branch& branch = command.branches[key];
-            if (branch.isEvaluated) {
-                // Having seen a write already orders the command after it.
-                command.predecessors &= ~branch.seen;
-            } else if (branch.coordinator != nobody) {
-                branch.seen &= ~state.replicas[key][branch.coordinator].copy;
-            }
-        }
+template <typename AnyState, typename Visit>
+void forEachBallot(AnyState& state, int key, Visit visit) {
+    const auto visitProposal = [&](auto& proposal) {
+        visit(proposal.record.version);
+        visit(proposal.base);
+    };
+    for (auto& replica : state.keys[key].replicas) {
+        visit(replica.copy.version);
+        visit(replica.intent.version);
+        visit(replica.promise);
     }
+    visit(state.keys[key].late.version);
+    for (auto& task : state.tasks) {
+        if (task.key != key || !task.isInRound()) continue;
+        visit(task.round.ballot);
+        visit(task.round.shown.version);
+        visit(task.round.intent.version);
+        visitProposal(task.round.proposal);
+    }
+    for (auto& stray : state.strays) {
+        if (stray.key == key) visitProposal(stray);
+    }
+    if (key == x) visit(state.tombstone);
 }
 
-// Ends a round or transaction that has stored nothing but intents. Ending those later could only
-// make replicas refuse.
-void Protocol::startOver(State& state, int id) const {
-    release(state, id);
-    for (auto& replicas : state.replicas) {
-        for (Replica& replica : replicas) {
-            if (replica.intent == id) replica.intent = nobody;
-        }
+void renumberBallots(State& state, int key) {
+    uint64_t used = 0;
+    forEachBallot(state, key, [&](Ballot ballot) { used |= uint64_t(1) << ballot; });
+    Ballot renumbered[64] = {};
+    Ballot last = 0;
+    for (used &= ~uint64_t(1); used; used &= used - 1) {
+        last += 2;
+        renumbered[__builtin_ctzll(used)] = last;
     }
-    const Request& request = scenario.requests[id];
-    Command& command = state.commands[id];
-    if (request.isForwarded || scenario.extra == Extra::definiteReply) {
-        Branch& branch = command.branches[firstOf(request.keys)];
-        branch = Branch{branch.coordinator, branch.stage};
-        command.phase = Phase::collecting;
-    } else {
-        command = Command{};
-    }
+    assert(last < 62);
+    forEachBallot(state, key, [&](Ballot& ballot) { ballot = renumbered[ballot]; });
 }
 
-// Whether the command has lost locks that it needs before it can store anything.
-bool Protocol::isDoomed(const State& state, int id) const {
-    const Request& request = scenario.requests[id];
-    const Command& command = state.commands[id];
-    if (command.phase != Phase::collecting && command.phase != Phase::preparing) return false;
-    for (int key : Each(request.keys)) {
-        const Branch& branch = command.branches[key];
-        if (branch.coordinator == nobody) continue;
-        Nodes held = branch.accepted;
-        for (int node : Each(members(branch.stage))) {
-            if (state.replicas[key][node].lock == id) held |= only(node);
-        }
-        if (!branch.isEvaluated) {
-            if (has(branch.granted & ~held, branch.coordinator)) return true;
-        } else if (!isMajority(branch.stage, held) && needsMajorityOfLocks(id, key)) {
-            return true;
-        }
-    }
-    return false;
+// Whether a ballot that a replica refuses now is refused for ever.
+bool reliesOnPromises(const Scenario& scenario) {
+    return scenario.follows(Rule::promisesRefuse) && scenario.follows(Rule::coordinatorPromises) &&
+           scenario.follows(Rule::restartKeepsPromises) && scenario.follows(Rule::purgeRaisesFloor);
 }
 
-bool Protocol::needsMajorityOfLocks(int id, int key) const {
-    const Keys written = scenario.requests[id].written;
-    if (!has(written, key)) return follows(Rule::confirmReadKeys);
-    if (count(written) == 1) return follows(Rule::oneKeyCommitNeedsLock);
-    return follows(Rule::intentNeedsLock) && follows(Rule::intentsOnMajority);
-}
-
-// The proposal of an abandoned command matters only until it is stored, since repair can then do
-// whatever an acceptance would. Not so while an origin may still ask for receipts.
-void Protocol::reduceAbandoned(State& state, int id) const {
-    const Request& request = scenario.requests[id];
-    Command& command = state.commands[id];
-    const int key = firstOf(request.written);
-    Branch& branch = command.branches[key];
-    const Context stored = state.stored(key);
-
-    if (follows(Rule::recordHasSeenCopy)) {
-        for (int node : Each(branch.targets)) {
-            const Replica& replica = state.replicas[key][node];
-            const bool mayAccept =
-                replica.lock == id || includes(branch.seen | only(id), replica.copy & allWrites);
-            if (!mayAccept) branch.targets &= ~only(node);
+// Removes the targets that will always refuse a stray, and sorts the strays.
+void reduceStrays(State& state, const Protocol& protocol) {
+    const bool keepsPromises = reliesOnPromises(protocol.scenario);
+    for (Proposal& stray : state.strays) {
+        if (!stray.targets) continue;
+        for (int node = 0; node < protocol.nodeCount && keepsPromises; node++) {
+            const Replica& replica = state.keys[stray.key].replicas[node];
+            if (stray.record.version < replica.highest()) stray.targets &= ~only(node);
         }
+        const bool isOutdated = stray.stage < protocol.oldestStage(state) &&
+                                protocol.scenario.follows(Rule::stageRefusesEarlier);
+        if (!stray.targets || isOutdated) stray = {};
     }
-    const bool awaitsReceipts = request.isForwarded && command.outcome < Outcome::rechecking;
-    if (has(stored, id) && !awaitsReceipts) branch.targets = 0;
-    if (branch.targets) return;
-
-    release(state, id);
-    if (!has(stored, id)) branch.seen = command.predecessors = 0;
-    if (request.isForwarded || (stored & actorNotedFor(id))) return;
-    branch.coordinator = nobody;
-    branch.stage = Stage::old;
-    if (!has(stored, id) && scenario.extra != Extra::definiteReply) command = Command{};
+    std::sort(state.strays, state.strays + straysMax, [](const auto& one, const auto& other) {
+        return std::memcmp(&one, &other, sizeof one) > 0;
+    });
 }
 
-// Once no answers can give the origin a definite outcome, the receipts are of no use.
-void Protocol::reduceReceipt(State& state, int id) const {
-    Command& command = state.commands[id];
-    Receipt& receipt = command.receipt;
-    if (command.outcome == Outcome::notRun || command.outcome == Outcome::acknowledged) return;
-    const Branch& branch = command.branches[firstOf(scenario.requests[id].keys)];
-    const Nodes others = members(branch.stage) & ~only(branch.coordinator);
-
-    Nodes unsure = follows(Rule::restartAnswersUnknown) ? receipt.restarted & others : 0;
-    if (command.outcome == Outcome::rechecking && follows(Rule::recheckSeesRestart)) {
-        unsure |= receipt.reconnected;
+void reduceReplicas(Key& key, const Protocol& protocol) {
+    bool isLateNeeded = false;
+    for (int node = 0; node < protocol.nodeCount; node++) {
+        Replica& replica = key.replicas[node];
+        // Only a purge lowers a version.
+        if (!protocol.scenario.has(purge)) replica.promise = replica.highest();
+        isLateNeeded |= !replica.copy.covers(key.late);
     }
-    unsure &= ~receipt.answered;
-    const bool needsAll = command.outcome == Outcome::rechecking ||
-                          (follows(Rule::retryNeedsEveryFence) &&
-                           !isMajority(branch.stage, others & ~unsure));
-    const bool mayHearCoordinator =
-        command.outcome == Outcome::waiting && command.phase != Phase::abandoned;
-    if (unsure && needsAll && !mayHearCoordinator) command.outcome = Outcome::unknown;
-    if (command.outcome == Outcome::unknown) receipt = Receipt{};
-    receipt.holders &= ~receipt.answered;
+    if (!isLateNeeded) key.late = {};
+}
 
-    // After an acceptance is reported, fences can only make replicas refuse.
-    if (receipt.answeredAccepted && scenario.extra != Extra::definiteReply) {
-        receipt.fenced = 0;
-        receipt.answered = receipt.answeredAccepted;
+void reduceRound(Task& task, const State& state, const Protocol& protocol) {
+    if (task.phase != Phase::locking) return;
+    Round& round = task.round;
+    if (round.intent.version <= round.shown.version) round.intent = {};
+    if (protocol.scenario.has(purge)) return;
+    const Record& own = state.keys[task.key].replicas[task.node].copy;
+    if (round.intent.version <= own.version) round.intent = {};
+    if (own.covers(round.shown)) round.shown = {};
+}
+
+// The nodes that have not promised more than the ballot.
+Set willingNodes(const Key& key, Ballot ballot) {
+    Set willing = 0;
+    for (int node = 0; node < nodesMax; node++) {
+        if (key.replicas[node].highest() <= ballot) willing |= only(node);
     }
+    return willing;
+}
+
+}  // namespace
+
+bool hasFutileRound(const State& state, const Protocol& protocol) {
+    if (!reliesOnPromises(protocol.scenario)) return false;
+    return std::any_of(state.tasks, state.tasks + tasksMax, [&](const Task& task) {
+        const Round& round = task.round;
+        if (task.phase != Phase::locking && (task.phase != Phase::proposing || round.accepted)) {
+            return false;
+        }
+        const Set willing = willingNodes(state.keys[task.key], round.ballot);
+        return task.phase == Phase::locking ? !contains(willing, task.node)
+                                            : !(willing & round.proposal.targets);
+    });
+}
+
+void reduce(State& state, const Protocol& protocol) {
+    for (Task& task : state.tasks) reduceRound(task, state, protocol);
+    for (int key = 0; key < protocol.keyCount; key++) reduceReplicas(state.keys[key], protocol);
+    reduceStrays(state, protocol);
+    for (int key = 0; key < protocol.keyCount; key++) renumberBallots(state, key);
+}
+
+Ballot highestBallot(const State& state, int key) {
+    Ballot highest = 0;
+    forEachBallot(state, key, [&](Ballot ballot) { highest = std::max(highest, ballot); });
+    return highest;
 }
 
 }  // namespace model

@@ -1,138 +1,124 @@
-// What one search explores: a cluster, a few commands, the faults allowed and the rules in force.
+// What one search runs: the commands, their coordinators and the faults.
 #pragma once
 
 #include <cstdint>
-#include <initializer_list>
 #include <vector>
 
 namespace model {
 
-constexpr int nodesMax = 5;
-constexpr int keysMax = 2;
-constexpr int commandsMax = 4;
+// A bit for each node, key, command or dot.
+using Set = uint8_t;
 
-// Bit sets. A write is named by its command, so a set of commands is also a set of writes.
-using Nodes = std::uint8_t;
-using Keys = std::uint8_t;
-using Commands = std::uint8_t;
+constexpr Set only(int member) { return Set(1 << member); }
+constexpr bool contains(Set set, int member) { return set >> member & 1; }
+constexpr bool includes(Set set, Set subset) { return (subset & ~set) == 0; }
 
-constexpr std::uint8_t only(int member) { return static_cast<std::uint8_t>(1 << member); }
-constexpr bool has(unsigned set, int member) { return (set >> member & 1) != 0; }
-constexpr bool includes(unsigned set, unsigned subset) { return (subset & ~set) == 0; }
-constexpr int count(unsigned set) { return __builtin_popcount(set); }
+enum Node { A, B, C, D, E };
+enum KeyName { x, y };
 
-template <typename Member>
-class EnumSet {
-public:
-    EnumSet(std::initializer_list<Member> members = {}) {
-        for (Member member : members) bits |= mask(member);
-    }
-    bool has(Member member) const { return (bits & mask(member)) != 0; }
+// The stages of a move. `joint` stands for both `announced` and `filling`.
+enum Stage : uint8_t { seeding, joint, serving, moved };
 
-private:
-    static std::uint64_t mask(Member member) { return 1ULL << static_cast<int>(member); }
-    std::uint64_t bits = 0;
-};
-
-// The rules that a scenario can remove, to show that each is needed.
+// The rules that a variant can remove.
 enum class Rule {
-    // Proposals
-    grantShowsCopy,
-    lockExcludesProposals,
-    recordHasSeenCopy,
-    ownLockOutlastsProposal,
-    proposeOnlyForMajority,
-    decideByMajority,
-    repairDecides,
-    repairDecidesOnlyIfAnyAcceptanceWould,
-    resendDisplacesOwnRound,
-    readRepair,
-    // Moves
-    jointStage,
-    streamToNewReplica,
-    streamAfterOldStage,
-    moveWaitsForProposals,
-    moveWaitsForLockRounds,
-    moveWaitsForReads,
-    moveWaitsForIntents,
-    // Transactions
-    transactionLockRefusesReads,
-    intentRefusesReads,
-    intentRefusesWrites,
-    intentNeedsLock,
-    intentsOnMajority,
-    intentSurvivesRestart,
-    intentEndsByMerging,
-    confirmReadKeys,
-    repairReadKeys,
-    oneKeyCommitNeedsLock,
-    // Receipts
-    inquiryFences,
-    retryNeedsEveryFence,
-    restartAnswersUnknown,
-    restartRefusesEarlierRequests,
-    droppingNotesActor,
-    resendCarriesNotedActors,
-    resendChangesOnlyIfAnyAcceptanceDecides,
-    recheckSeesRestart,
-    recheckNeedsRecord,
-    recheckAwaitsLock,
-    recheckAwaitsOwnProposal,
-    recheckAwaitsIntent,
-    requestKeepsStage,
-    laterStageAnswersUnknown,
-};
-
-// Messages are delayed and lost, and copies are repaired, in every scenario.
-enum class Fault {
-    lostLocks,  // Any lock ends, unless its own replica has evaluated under it.
-    timeouts,   // A coordinator gives up, or an origin stops waiting for it.
-    restarts,   // Nodes lose all but their copies and intents, any number of times.
-    death,      // One node stops for good.
-};
-
-enum class Cluster {
-    three,
-    five,
-    moving,  // From {A, B, C} to {A, B, D}.
-};
-
-enum class Kind { get, set, update, transaction };
-
-struct Request {
-    Kind kind;
-    Keys keys;
-    Keys written;
-    bool isForwarded = false;
-    Nodes coordinators = 0xFF;
-    bool followsPrevious = false;
-
-    Request at(Nodes nodes) const {
-        Request request = *this;
-        request.coordinators = nodes;
-        return request;
-    }
-};
-
-// What is checked besides the guarantees for acknowledged commands.
-enum class Extra {
     none,
-    everyStoredWrite,  // They also hold for writes that were never acknowledged.
-    definiteReply,     // From every state, a reply to each surviving client is reachable.
+    // Ballots
+    promisesRefuse,
+    mergeOnlyChosen,
+    choiceNeedsMajority,
+    adoption,
+    adoptHighest,
+    coordinatorPromises,
+    ownProposalBlocks,
+    raiseRestartsRound,
+    directIsLastPromise,
+    directNeedsNoIntent,
+    directIncludesCopy,
+    readAwaitsOwnIntent,
+    readAwaitsPeerIntent,
+    restartKeepsPromises,
+    restartKeepsIntents,
+    // Doubts
+    doubtsAreSettled,
+    settlementProposes,
+    duplicatesAreDropped,
+    // Receipts
+    retryFindsReceipt,
+    firstAttemptFindsReceipt,
+    retryAlwaysProposes,
+    onlyLastAttemptReplies,
+    releaseStaysInHead,
+    laterWriteRulesOut,
+    // Purge
+    purgeNeedsAllReplicas,
+    purgeOutlastsMessages,
+    purgeAwaitsDoubts,
+    purgeRaisesFloor,
+    purgeAwaitsTickets,
+    // Moves
+    jointMajorities,
+    stageAwaitsIntents,
+    stageRefusesEarlier,
+    newcomerIsCompared,
+    // Transactions
+    prepareNeedsLock,
+    readLocksAreConfirmed,
+    preparedBlocksWriters,
+    preparedBlocksReads,
+    commitHasVersion,
+    abortWins,
+    decisionOutlivesWrites,
+    dropRefusesEarlierRounds,
+    dropRefusesDirect,
+    reconnectRestartsRounds,
+};
+
+// A key's value is a set of elements. Each command adds its own, so a reply shows what it has seen.
+enum class Operation {
+    get,
+    set,          // Replaces all elements, and returns nothing.
+    update,       // Returns the elements, and adds one.
+    pop,          // Returns the elements, and removes them. It writes nothing if there are none.
+    transaction,  // Returns the elements of its keys, and adds one to each that it writes.
+};
+
+// How a command follows the previous one of its scenario.
+enum class Order { concurrent, afterReply, pipelined };
+
+struct Command {
+    Operation operation;
+    // A transaction has one for x, and may have one for y. A forwarded command has one per attempt.
+    std::vector<Node> coordinators;
+    Set keys = only(x);  // For a transaction, those that it writes.
+    bool isForwarded = false;
+    Order order = Order::concurrent;
+    Set stages = 0xF;  // Those in which its rounds can begin.
+};
+
+// What a scenario has besides its commands.
+enum Feature : unsigned {
+    fiveReplicas = 1 << 0,
+    initialElement = 1 << 1,
+    restarts = 1 << 2,
+    lateWrites = 1 << 3,       // A record can arrive when no replica holds it any more.
+    settlements = 1 << 4,      // Replicas finish their open intents.
+    shortDeadlines = 1 << 5,   // A command in doubt is given up at once.
+    storedOwnIntent = 1 << 6,  // `wal-sync always`
+    purge = 1 << 7,
+    move = 1 << 8,  // From {A, B, C} to {A, B, D}.
+    decisionRemoval = 1 << 9,
 };
 
 struct Scenario {
-    Cluster cluster;
-    std::vector<Request> requests;
-    EnumSet<Fault> faults;
-    EnumSet<Rule> removed = {};
-    Extra extra = Extra::none;
+    std::vector<Command> commands;
+    // How many proposals time out, nodes restart and replicas begin a settlement, in total.
+    int faults = 0;
+    unsigned features = 0;
+    Rule removed = Rule::none;
 
-    bool follows(Rule rule) const { return !removed.has(rule); }
-    int commandCount() const { return static_cast<int>(requests.size()); }
-    int nodeCount() const {
-        return cluster == Cluster::three ? 3 : cluster == Cluster::moving ? 4 : 5;
-    }
+    bool has(Feature feature) const { return features & feature; }
+    bool follows(Rule rule) const { return rule != removed; }
+    int nodeCount() const { return has(fiveReplicas) ? 5 : has(move) ? 4 : 3; }
 };
 
 }  // namespace model

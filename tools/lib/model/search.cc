@@ -1,143 +1,120 @@
 #include "search.h"
 
-#include <algorithm>
 #include <cstring>
 #include <deque>
-#include <string_view>
+#include <utility>
 
-#include "protocol.h"
+#include "guarantee.h"
+#include "reduction.h"
+#include "trace.h"
 
 namespace model {
 namespace {
 
-using Index = std::uint32_t;
-
-// About 1.5 GB.
-constexpr Index statesMax = 10'000'000;
-
-bool isSame(const State& one, const State& other) {
-    return std::memcmp(&one, &other, sizeof(State)) == 0;
-}
-
-// States in order of discovery. They are compared in full, so no hash collision can hide one.
-class StateSet {
+// The states that were reached, in a table with open addressing. A slot has 62 bits of a state's
+// hash, and the fewest faults that have led to it.
+class Visited {
 public:
-    Index size() const { return static_cast<Index>(states.size()); }
-    const State& operator[](Index index) const { return states[index]; }
-
-    // Returns the state's index, which is the former size if it is new.
-    Index insert(const State& state) {
-        if (2 * states.size() >= slots.size()) grow();
-        const std::string_view bytes(reinterpret_cast<const char*>(&state), sizeof state);
-        const auto hash = static_cast<std::uint32_t>(std::hash<std::string_view>()(bytes));
-        for (std::size_t place = hash;; place++) {
-            Slot& slot = slots[place & (slots.size() - 1)];
-            if (slot.index == vacant) {
-                slot = {hash, size()};
-                states.push_back(state);
-                return slot.index;
-            }
-            if (slot.hash == hash && isSame(states[slot.index], state)) return slot.index;
-        }
+    // Returns whether the state is new, or leaves room for more faults than before.
+    bool insert(State& state) {
+        if (2 * count >= slots.size()) grow();
+        const uint8_t faults = std::exchange(state.faults, 0);
+        const uint64_t entry = hashOf(state) << faultBits | faults;
+        state.faults = faults;
+        uint64_t& slot = find(entry);
+        if (slot != 0 && slot <= entry) return false;
+        count += slot == 0;
+        slot = entry;
+        return true;
     }
 
+    size_t count = 0;
+
 private:
-    static constexpr Index vacant = ~Index{0};
-    struct Slot {
-        std::uint32_t hash = 0;
-        Index index = vacant;
-    };
+    static constexpr int faultBits = 2;
+    std::vector<uint64_t> slots = std::vector<uint64_t>(1024);
+
+    static uint64_t hashOf(const State& state) {
+        uint64_t words[(sizeof state + 7) / 8] = {};
+        std::memcpy(words, &state, sizeof state);
+        uint64_t hash = 1;
+        for (uint64_t word : words) {
+            const __uint128_t product = __uint128_t(hash ^ word) * 0x9E3779B97F4A7C15;
+            hash = uint64_t(product) ^ uint64_t(product >> 64);
+        }
+        return hash;
+    }
+
+    uint64_t& find(uint64_t entry) {
+        for (size_t index = entry >> faultBits;; index++) {
+            uint64_t& slot = slots[index & (slots.size() - 1)];
+            if (slot == 0 || slot >> faultBits == entry >> faultBits) return slot;
+        }
+    }
 
     void grow() {
-        std::vector<Slot> larger(2 * slots.size());
-        for (const Slot& slot : slots) {
-            if (slot.index == vacant) continue;
-            std::size_t place = slot.hash;
-            while (larger[place & (larger.size() - 1)].index != vacant) place++;
-            larger[place & (larger.size() - 1)] = slot;
+        std::vector<uint64_t> former(2 * slots.size());
+        former.swap(slots);
+        for (uint64_t entry : former) {
+            if (entry) find(entry) = entry;
         }
-        slots = std::move(larger);
     }
-
-    std::deque<State> states;
-    std::vector<Slot> slots = std::vector<Slot>(1024);
 };
 
-std::string describe(const Step& step) {
-    const auto nameOfNode = [](int node) { return std::string(1, static_cast<char>('A' + node)); };
-    std::string text = step.action;
-    if (step.command != nobody) text = "#" + std::to_string(step.command + 1) + " " + text;
-    if (step.node != nobody) text += " at " + nameOfNode(step.node);
-    if (step.key != nobody) text += step.key == 0 ? " (x)" : " (y)";
-    return text;
+// How a state was first reached.
+struct Origin {
+    uint32_t parent;
+    uint32_t step;
+};
+
+std::vector<std::string> replay(Protocol& protocol, const std::vector<Origin>& origins) {
+    std::vector<uint32_t> path;
+    for (size_t index = origins.size() - 1; index != 0; index = origins[index].parent) {
+        path.push_back(origins[index].step);
+    }
+    std::vector<std::string> lines;
+    State state = protocol.initial();
+    for (auto index = path.rbegin(); index != path.rend(); ++index) {
+        Step step = protocol.stepsFrom(state)[*index];
+        reduce(step.state, protocol);
+        lines.push_back(describe(step, state, protocol));
+        state = step.state;
+    }
+    return lines;
 }
 
-class Search {
-public:
-    explicit Search(const Scenario& scenario) : scenario(scenario), protocol(scenario) {}
-
-    Result run() {
-        const bool needsEdges = scenario.extra == Extra::definiteReply;
-        states.insert(State{});
-        parents.push_back(0);
-        for (Index from = 0; from < states.size(); from++) {
-            if (states.size() > statesMax) return {Verdict::tooLarge, states.size(), {}};
-            for (const Step& step : protocol.stepsFrom(states[from])) {
-                const Index to = states.insert(step.state);
-                if (needsEdges) edges.emplace_back(from, to);
-                if (to < parents.size()) continue;
-                parents.push_back(from);
-                const Verdict verdict = judge(scenario, step.state);
-                if (verdict != Verdict::holds) return failure(verdict, to);
-            }
-        }
-        if (needsEdges) {
-            const Index deadEnd = firstDeadEnd();
-            if (deadEnd < states.size()) return failure(Verdict::noReply, deadEnd);
-        }
-        return {Verdict::holds, states.size(), {}};
-    }
-
-private:
-    // The first state from which no path answers every client, or the number of states.
-    Index firstDeadEnd() const {
-        std::vector<bool> canAnswer(states.size());
-        for (Index index = 0; index < states.size(); index++) {
-            canAnswer[index] = isEveryClientAnswered(scenario, states[index]);
-        }
-        // Most edges lead to later states, so a few backward passes reach the fixed point.
-        for (bool hasGrown = true; hasGrown;) {
-            hasGrown = false;
-            for (auto edge = edges.rbegin(); edge != edges.rend(); ++edge) {
-                if (canAnswer[edge->first] || !canAnswer[edge->second]) continue;
-                canAnswer[edge->first] = hasGrown = true;
-            }
-        }
-        const auto found = std::find(canAnswer.begin(), canAnswer.end(), false);
-        return static_cast<Index>(found - canAnswer.begin());
-    }
-
-    Result failure(Verdict verdict, Index last) {
-        std::vector<std::string> trace;
-        for (Index index = last; index != 0; index = parents[index]) {
-            const std::vector<Step>& steps = protocol.stepsFrom(states[parents[index]]);
-            const State& state = states[index];
-            const auto leadsHere = [&](const Step& step) { return isSame(step.state, state); };
-            trace.push_back(describe(*std::find_if(steps.begin(), steps.end(), leadsHere)));
-        }
-        std::reverse(trace.begin(), trace.end());
-        return {verdict, states.size(), trace};
-    }
-
-    const Scenario& scenario;
-    Protocol protocol;
-    StateSet states;
-    std::vector<Index> parents;
-    std::vector<std::pair<Index, Index>> edges;
-};
+bool hasAllReplies(const State& state, const Scenario& scenario) {
+    return std::all_of(state.history, state.history + scenario.commands.size(),
+                       [](const Observation& one) { return one.status == Observation::answered; });
+}
 
 }  // namespace
 
-Result search(const Scenario& scenario) { return Search(scenario).run(); }
+Result search(const Scenario& scenario) {
+    Protocol protocol(scenario);
+    Visited visited;
+    std::deque<State> frontier = {protocol.initial()};
+    visited.insert(frontier.front());
+    std::vector<Origin> origins = {{0, 0}};
+    bool answersAll = false;
+
+    for (uint32_t parent = 0; !frontier.empty(); parent++) {
+        std::vector<Step>& steps = protocol.stepsFrom(frontier.front());
+        frontier.pop_front();
+        for (uint32_t index = 0; index < steps.size(); index++) {
+            State& state = steps[index].state;
+            if (hasFutileRound(state, protocol)) continue;
+            reduce(state, protocol);
+            if (!visited.insert(state)) continue;
+            origins.push_back({parent, index});
+            if (!keepsGuarantee(state, protocol)) {
+                return {visited.count, true, answersAll, replay(protocol, origins)};
+            }
+            answersAll |= hasAllReplies(state, scenario);
+            frontier.push_back(state);
+        }
+    }
+    return {visited.count, false, answersAll, {}};
+}
 
 }  // namespace model

@@ -1,16 +1,18 @@
-// Breadth-first search of every reachable state, so counter-examples are as short as possible.
+// A breadth-first search of all states, so a counter-example is a shortest one.
 #pragma once
 
 #include <string>
 
-#include "properties.h"
+#include "scenario.h"
 
 namespace model {
 
 struct Result {
-    Verdict verdict;
-    std::size_t stateCount;
-    std::vector<std::string> trace;  // Leads to the state that violates a property.
+    size_t stateCount;
+    bool isViolated;
+    // Whether some state has the replies of all commands. Otherwise the case proves little.
+    bool answersAll;
+    std::vector<std::string> trace;
 };
 
 Result search(const Scenario& scenario);

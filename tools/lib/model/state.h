@@ -1,86 +1,136 @@
-// One state of the cluster and its commands. States are compared and hashed as bytes, so steps
-// reset every field that no later step reads.
+// One state of the cluster. It consists of bytes without padding, and is hashed as such.
 #pragma once
 
-#include <type_traits>
+#include <algorithm>
 
 #include "scenario.h"
 
 namespace model {
 
-// A causal context: the writes seen, and above them the actors noted for dropped proposals. Values
-// are left out, so this is all there is to a copy, and a merge is a union.
-using Context = std::uint8_t;
+constexpr int keysMax = 2, nodesMax = 5, commandsMax = 4, tasksMax = 6, ticketsMax = 2;
+constexpr int straysMax = 3;
 
-constexpr Context allWrites = only(commandsMax) - 1;
-constexpr Context actorNotedFor(int command) { return only(commandsMax + command); }
+// Only the order of a key's ballots matters. They are 2, 4, 6 and so on, and a new one is odd.
+using Ballot = uint8_t;
 
-constexpr std::int8_t nobody = -1;
+// A task's dot is its index. These two belong to no task.
+constexpr int initialDot = 6, repeatedDot = 7;
+
+// A set of elements: one for each command, and these two.
+using Value = uint8_t;
+constexpr int initialValue = 4, repeatedValue = 5;
+
+struct Reply {
+    enum Kind : uint8_t { none, value, ruledOut, unknown } kind;
+    Value elements;
+};
+
+// A key's CRDT, with the version and the receipts of its head. A ticket is its command's index.
+struct Record {
+    Ballot version;
+    Set context;
+    Set live;
+    uint8_t releasedBelow;
+    Reply receipts[ticketsMax];
+
+    void merge(const Record& other) {
+        const Set kept = (live & other.live) | (live & ~other.context) | (other.live & ~context);
+        const Set seen = context | other.context;
+        if (other.version > version) *this = other;
+        live = kept;
+        context = seen;
+    }
+
+    bool covers(const Record& other) const {
+        return version >= other.version && includes(context, other.context);
+    }
+};
 
 struct Replica {
-    Context copy = 0;
-    std::int8_t lock = nobody;
-    std::int8_t intent = nobody;
+    Record copy;
+    Record intent;  // Its version is its ballot, or 0 if no intent is open.
+    uint8_t intentStage;
+    Ballot promise;  // The key's promise or the floor, whichever is higher.
+    Set lock;        // The transaction's branch that has the lock, if any.
+    Set prepared;    // The branch whose intent is stored here, if any.
+
+    bool hasIntent() const { return intent.version != 0; }
+    Ballot highest() const { return std::max(promise, copy.version); }
+
+    void dropIntent() {
+        intent = {};
+        intentStage = 0;
+    }
+
+    void merge(Record record) {
+        copy.merge(record);
+        if (intent.version <= copy.version) dropIntent();
+    }
 };
 
-// Whose majority a command needs. Without a move it is always the old replicas'.
-enum class Stage : std::uint8_t { old, joint, next };
-
-// One command's work on one key.
-struct Branch {
-    std::int8_t coordinator = nobody;
-    Stage stage = Stage::old;
-    bool isEvaluated = false;
-    Context seen = 0;
-    Nodes granted = 0;   // Have granted a lock or answered the read; they may have lost it since.
-    Nodes targets = 0;   // May still receive the proposal.
-    Nodes accepted = 0;  // Have accepted the proposal or intent, or confirmed the lock.
+struct Key {
+    Replica replicas[nodesMax];
+    Record late;  // The last copy that a merge has replaced, while a replica still lacks it.
 };
 
-// How far the coordinator, or a transaction's driver, has come.
-enum class Phase : std::uint8_t {
-    idle,
-    collecting,  // Locks, or the answers to a read.
-    preparing,   // Intents and confirmations.
-    proposing,
-    decided,
-    abandoned,  // Given up or lost in a crash. Its proposal may still arrive.
+struct Proposal {
+    Record record;  // Its version is the proposal's ballot.
+    Ballot base;
+    bool isDirect;
+    uint8_t stage;
+    uint8_t key;
+    Set targets;
 };
 
-// What the client's node knows.
-enum class Outcome : std::uint8_t { waiting, inquiring, rechecking, unknown, acknowledged, notRun };
+enum class Phase : uint8_t { unsent, ready, reading, locking, proposing, holding, ended };
+enum class Purpose : uint8_t { command, adoption, settlement };
 
-// A forwarded write's traces in the replicas' memory, and the answers to its origin's inquiries.
-struct Receipt {
-    Nodes holders = 0;
-    Nodes fenced = 0;
-    Nodes restarted = 0;    // Since the origin sent the request.
-    Nodes reconnected = 0;  // To the restarted coordinator.
-    Nodes answered = 0;
-    Nodes answeredAccepted = 0;
+// What a task forgets when it starts again.
+struct Round {
+    uint8_t stage;
+    Ballot ballot;   // For a read, that of the intent for which it waits.
+    Set answered;    // The replicas that have granted their lock or shown their copy.
+    Set awaited;     // The replica at which a read waits.
+    Set refusing;    // The replicas that have dropped a transaction's intent since it began.
+    Set accepted;    // The replicas that have accepted its proposal, or prepared its branch.
+    Record shown;    // The merged copies. For a branch that holds its locks, its private copy.
+    Record intent;   // The highest that a grant has shown.
+    Purpose purpose;
+    Proposal proposal;
 };
 
-struct Command {
-    Phase phase = Phase::idle;
-    Outcome outcome = Outcome::waiting;
-    Commands predecessors = 0;  // Acknowledged before this one began.
-    Branch branches[keysMax];
-    Receipt receipt;
+// A coordinator's work on one key: an attempt of a command, a branch, or a replica's settlement.
+struct Task {
+    Phase phase;
+    uint8_t node;
+    uint8_t key;
+    bool isInDoubt;
+    Reply reply;  // What it replies if its proposal is chosen.
+    Round round;
+
+    bool isInRound() const { return phase > Phase::ready && phase < Phase::ended; }
 };
+
+// What a client knows of its command. One with an unknown outcome stays pending.
+struct Observation {
+    enum Status : uint8_t { unsent, pending, answered, failed } status;
+    Set after;  // The commands that were answered before it was sent.
+    Value replies[keysMax];
+};
+
+enum class Decision : uint8_t { none, commit, abort, removed };
 
 struct State {
-    Replica replicas[keysMax][nodesMax];
-    Command commands[commandsMax];
-    Nodes dead = 0;
-    bool hasOldStageEnded = false;
-    bool hasStreamed = false;
-
-    // All that some replica has stored of a key.
-    Context stored(int key) const {
-        Context all = 0;
-        for (const Replica& replica : replicas[key]) all |= replica.copy;
-        return all;
-    }
+    Key keys[keysMax];
+    Task tasks[tasksMax];
+    Proposal strays[straysMax];  // Still on their way, although their rounds have ended.
+    Observation history[commandsMax];
+    uint8_t lastAttempt[ticketsMax];
+    Decision decisions[commandsMax];
+    uint8_t faults;
+    uint8_t stage;
+    bool isPurging;
+    Ballot tombstone;     // The version that the purge deletes.
 };
 
 static_assert(std::has_unique_object_representations_v<State>);

@@ -1,102 +1,142 @@
-// Two-phase locking and two-phase commit. The decision is the command's phase, which makes it a
-// write-once register. Anyone may abort until it is written, and intents then end at once.
+// Two-phase commit over locking rounds. The decision is an ordered key itself, and so is modelled
+// as a register that is written once.
+#include <utility>
+
 #include "protocol.h"
 
 namespace model {
 
-void Protocol::runTransaction(int id) {
-    const Request& request = scenario.requests[id];
-    const Phase phase = now.commands[id].phase;
+bool Protocol::writes(int branch) const {
+    return contains(commandOf(branch).keys, first.tasks[branch].key);
+}
 
-    if (phase == Phase::idle || phase == Phase::collecting) {
-        Keys remaining = 0;
-        for (int key : Each(request.keys)) {
-            if (!branchOf(id, key).isEvaluated) remaining |= only(key);
+// The branch has its locks, and no intent is open.
+void Protocol::beginBranch(State& state, int branch, Record record) const {
+    Task& self = state.tasks[branch];
+    if (writes(branch)) apply(branch, record);
+    if (follows(Rule::commitHasVersion)) record.version = self.round.ballot;
+    const Round locked = std::exchange(self.round, Round{});
+    self.round.stage = locked.stage;
+    self.round.answered = locked.answered;
+    if (writes(branch)) self.round.shown = record;
+    self.phase = Phase::holding;
+}
+
+void Protocol::continueTransaction(int command) {
+    int start = 0;
+    while (roles[start].command != command) start++;
+    const int end = start + scenario.commands[command].coordinators.size();
+    const auto all = [&](auto holds) {
+        for (int branch = start; branch < end; branch++) {
+            if (!holds(branch)) return false;
         }
-        if (remaining) {
-            runLockRound(id, firstOf(remaining));
-        } else {
-            step("has run", id, nobody, nobody).commands[id].phase = Phase::preparing;
+        return true;
+    };
+    const auto isHolding = [&](int branch) { return now.tasks[branch].phase == Phase::holding; };
+    const auto isPrepared = [&](int branch) {
+        const Round& round = now.tasks[branch].round;
+        if (!writes(branch) && !follows(Rule::readLocksAreConfirmed)) return true;
+        return isMajority(round.accepted, round.stage);
+    };
+    const auto isStored = [&](int branch) {
+        Set stored = 0;
+        for (int node = 0; node < nodeCount; node++) {
+            const Record& copy = replicaOf(branch, node).copy;
+            if (copy.covers(now.tasks[branch].round.shown)) stored |= only(node);
         }
-    } else if (phase == Phase::preparing) {
-        bool isReady = true;
-        for (int key : Each(request.keys)) {
-            for (int node : Each(members(branchOf(id, key).stage))) prepare(id, key, node);
-            isReady = isReady && isPrepared(id, key);
+        return isMajority(stored, now.stage) || !follows(Rule::decisionOutlivesWrites);
+    };
+    const auto reply = [&](State& state) {
+        state.history[command].status = Observation::answered;
+        for (int branch = start; branch < end; branch++) {
+            state.history[command].replies[branch - start] = now.tasks[branch].reply.elements;
         }
-        if (isReady) commit(id);
-    } else if (phase == Phase::decided) {
-        for (int key : Each(request.written & request.keys)) recover(id, key);
+    };
+
+    const Decision decision = now.decisions[command];
+    const bool mayCommit =
+        decision == Decision::none || (decision == Decision::abort && !follows(Rule::abortWins));
+    if (mayCommit && all(isHolding) && all(isPrepared)) {
+        State& next = step("commits", start, -1);
+        next.decisions[command] = Decision::commit;
+        // The driver replies once the writes are stored. Replying now is the stricter check.
+        if (!scenario.has(decisionRemoval)) reply(next);
     }
-
-    const bool isRefused =
-        phase == Phase::proposing && !has(now.stored(firstOf(request.written)), id);
-    if (phase == Phase::collecting || phase == Phase::preparing || isRefused) {
-        startOver(step("aborts", id, nobody, nobody), id);
+    if (decision == Decision::none && all(isHolding)) {
+        for (int branch = start; branch < end; branch++) prepare(branch);
+        // By the driver, or by a replica that recovers its intent.
+        State& next = step("aborts", start, -1);
+        next.decisions[command] = Decision::abort;
+        next.history[command].status = Observation::failed;
+    }
+    if (decision == Decision::commit && scenario.has(decisionRemoval) && all(isStored)) {
+        State& next = step("removes its decision", start, -1);
+        next.decisions[command] = Decision::removed;
+        reply(next);
+    }
+    if (decision == Decision::none) return;
+    for (int branch = start; branch < end; branch++) {
+        if (isHolding(branch)) finish(branch, decision);
     }
 }
 
-// Stores an intent, or confirms the lock of a key that was only read. Either replaces the lock.
-void Protocol::prepare(int id, int key, int node) {
-    const Keys written = scenario.requests[id].written;
-    const Replica& replica = now.replicas[key][node];
-    const bool isWritten = has(written, key);
-    if (isWritten && count(written) == 1) return;
-    if (!isAlive(node) || has(branchOf(id, key).accepted, node)) return;
-    const bool needsLock = !isWritten || follows(Rule::intentNeedsLock);
-    if (replica.lock != id && (needsLock || !isVacant(key, node) || replica.intent != nobody)) {
-        return;
+// A replica stores the branch's intent, or confirms its lock. The coordinator is first.
+void Protocol::prepare(int branch) {
+    const Task& self = now.tasks[branch];
+    for (int node = 0; node < nodeCount; node++) {
+        if (!contains(self.round.answered & ~self.round.accepted, node)) continue;
+        if (node != self.node && !self.round.accepted) continue;
+        const bool hasLock = contains(replicaOf(branch, node).lock, branch);
+        if (!hasLock && follows(Rule::prepareNeedsLock)) continue;
+        State& next = step(writes(branch) ? "is prepared" : "confirms its lock", branch, node);
+        next.tasks[branch].round.accepted |= only(node);
+        Replica& replica = next.keys[self.key].replicas[node];
+        replica.lock = 0;  // Its intent blocks the key from now on.
+        if (writes(branch)) replica.prepared |= only(branch);
     }
-
-    State& next = step(isWritten ? "stores an intent" : "confirms its lock", id, key, node);
-    next.commands[id].branches[key].accepted |= only(node);
-    next.replicas[key][node].lock = nobody;
-    if (isWritten) next.replicas[key][node].intent = static_cast<std::int8_t>(id);
 }
 
-bool Protocol::isPrepared(int id, int key) const {
-    const Keys written = scenario.requests[id].written;
-    const Branch& branch = branchOf(id, key);
-    const bool hasMajority = isMajority(branch.stage, branch.accepted);
-    if (!has(written, key)) {
-        return (hasMajority || !follows(Rule::confirmReadKeys)) &&
-               (isOnMajority(branch.stage, key, branch.seen) || !follows(Rule::repairReadKeys));
-    }
-    if (count(written) == 1) return now.replicas[key][branch.coordinator].lock == id;
-    return hasMajority || (branch.accepted && !follows(Rule::intentsOnMajority));
-}
-
-void Protocol::commit(int id) {
-    const Request& request = scenario.requests[id];
-    if (count(request.written) != 1) return decide(step("commits", id, nobody, nobody), id);
-
-    const int written = firstOf(request.written);
-    State& next = step("proposes", id, written, branchOf(id, written).coordinator);
-    Command& command = next.commands[id];
-    command.phase = Phase::proposing;
-    for (int key : Each(request.keys)) {
-        Branch& branch = command.branches[key];
-        if (key == written) {
-            branch.targets = members(branch.stage) & ~only(branch.coordinator);
-            continue;
-        }
-        branch.coordinator = nobody;
-        branch.accepted = 0;
-        for (Replica& replica : next.replicas[key]) {
-            if (replica.lock == id) replica.lock = nobody;
+// The replica has dropped the intent of a committed write, which earlier rounds may not have seen.
+void Protocol::refuseEarlierRounds(State& state, int key, int node) const {
+    const auto refuses = [&](Proposal& proposal) {
+        if (!follows(Rule::dropRefusesDirect)) return false;
+        if (proposal.key != key || !proposal.isDirect) return false;
+        proposal.targets &= ~only(node);
+        return true;
+    };
+    for (Task& task : state.tasks) {
+        const bool isAsking = task.phase == Phase::reading || task.phase == Phase::locking;
+        if ((isAsking && task.key == key) || refuses(task.round.proposal)) {
+            task.round.refusing |= only(node);
         }
     }
+    for (Proposal& stray : state.strays) {
+        if (refuses(stray) && !stray.targets) stray = {};
+    }
 }
 
-// By the rules, recovery merges the record, which `repair` covers. This is the shortcut of dropping
-// an intent because a majority has the record.
-void Protocol::recover(int id, int key) {
-    if (follows(Rule::intentEndsByMerging)) return;
-    if (!isOnMajority(branchOf(id, key).stage, key, only(id))) return;
-    for (int node = 0; node < scenario.nodeCount(); node++) {
-        if (now.replicas[key][node].intent != id) continue;
-        step("has its intent dropped", id, key, node).replicas[key][node].intent = nobody;
+// The decision reaches each replica at its own time, from the driver or by a recovery.
+void Protocol::finish(int branch, Decision decision) {
+    const Task& self = now.tasks[branch];
+    bool hasIntents = false;
+    for (int node = 0; node < nodeCount; node++) {
+        const Replica& replica = replicaOf(branch, node);
+        if (!contains(replica.prepared, branch)) continue;
+        hasIntents = true;
+        const bool isCommit = decision == Decision::commit;
+        State& next = step(isCommit ? "merges its intent" : "drops its intent", branch, node);
+        next.keys[self.key].replicas[node].prepared &= ~only(branch);
+        if (isCommit) {
+            merge(next, self.key, node, self.round.shown);
+        } else if (decision == Decision::removed && follows(Rule::dropRefusesEarlierRounds)) {
+            refuseEarlierRounds(next, self.key, node);
+        }
     }
+    // The record stays until the decision's removal has been judged.
+    const bool isNeeded = decision == Decision::commit && scenario.has(decisionRemoval);
+    const bool mayStillCommit = decision == Decision::abort && !follows(Rule::abortWins);
+    if (hasIntents || isNeeded || mayStillCommit) return;
+    endRound(step("ends", branch, -1), branch, Phase::ended);
 }
 
 }  // namespace model
