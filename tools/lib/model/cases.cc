@@ -9,6 +9,8 @@ Command get(Node node, KeyName key = x) { return {Operation::get, {node}, only(k
 Command set(Node node, KeyName key = x) { return {Operation::set, {node}, only(key)}; }
 Command update(Node node, KeyName key = x) { return {Operation::update, {node}, only(key)}; }
 Command pop(Node node) { return {Operation::pop, {node}}; }
+Command persist(Node node) { return {Operation::persist, {node}}; }
+Command expiry() { return {Operation::expiry, {}}; }
 
 // It reads both keys, through these coordinators.
 Command transaction(Set written, Node ofX, Node ofY) {
@@ -17,6 +19,15 @@ Command transaction(Set written, Node ofX, Node ofY) {
 
 // Only its branch on x is modelled.
 Command transaction(Node node) { return {Operation::transaction, {node}}; }
+
+// The same, and it only reads.
+Command reader(Node node) { return {Operation::transaction, {node}, 0}; }
+
+// The branches of these keys begin without a round. An update stands for a transaction on one key.
+Command direct(Command command, Set keys = both) {
+    command.directKeys = keys;
+    return command;
+}
 
 Command forwarded(Command command, std::vector<Node> retries = {}) {
     command.isForwarded = true;
@@ -129,12 +140,95 @@ void addTransactionCases(std::vector<Case>& cases) {
     add(cases, "transaction/skew", {{transaction(only(x), A, A), transaction(only(y), B, B)}},
         {WITHOUT(readLocksAreConfirmed)});
     add(cases, "transaction/read-key", {{transaction(only(y), A, A), update(B)}, 1});
+    add(cases, "transaction/read-lock",
+        {{transaction(only(y), A, A), update(B), then(get(C, y))}},
+        {WITHOUT(writeLockRefusesReads)});
     add(cases, "transaction/retry",
         {{forwarded(pop(A), {B}), transaction(C)}, 0, initialElement | removal});
     add(cases, "transaction/five", {{transaction(A), set(E)}, 0, fiveReplicas | removal});
     add(cases, "transaction/move", {{transaction(C), update(D)}, 0, move | removal});
     add(cases, "transaction/purge",
         {{pop(A), transaction(B)}, 2, initialElement | purge | removal});
+}
+
+void addDirectCases(std::vector<Case>& cases) {
+    constexpr unsigned removal = decisionRemoval;
+    const Command atA = direct(transaction(A)), atB = direct(transaction(B));
+    add(cases, "direct/update", {{atA, update(B)}, 2, restarts | removal},
+        {WITHOUT(beginNeedsNoIntent), WITHOUT(prepareNeedsLock), WITHOUT(peerComparesBase),
+         WITHOUT(prepareNeedsNoIntent), WITHOUT(prepareNeedsNoProposal),
+         WITHOUT(prepareIsPromise)});
+    add(cases, "direct/two", {{atA, atB}, 2, restarts | removal},
+        {WITHOUT(dropRefusesBranches), WITHOUT(coordinatorComparesBase),
+         WITHOUT(reconnectRestartsRounds)});
+    add(cases, "direct/three", {{atA, atB, update(C)}, 1, removal});
+    add(cases, "direct/locked", {{atA, transaction(B), get(C)}, 1, restarts | removal});
+    add(cases, "direct/reads",
+        {{direct(transaction(both, A, A)), get(B, y), then(get(C, x))}, 1, restarts | removal});
+    add(cases, "direct/one-key", {{atA, direct(update(B))}, 2, restarts | removal},
+        {WITHOUT(prepareNeedsLock), WITHOUT(coordinatorComparesBase)});
+    add(cases, "direct/skew",
+        {{direct(transaction(only(x), A, A)), direct(transaction(only(y), B, B))}},
+        {WITHOUT(directReadsGetIntents)});
+    add(cases, "direct/read-key",
+        {{direct(transaction(only(y), A, A)), update(B), then(get(C, y))}, 1,
+         restarts | shortDeadlines},
+        {WITHOUT(emptyIntentsAreDurable)});
+    add(cases, "direct/mixed",
+        {{direct(transaction(only(y), A, A), only(y)), update(B), then(get(C, y))}},
+        {WITHOUT(lockedReadsGetIntents)});
+    add(cases, "direct/check", {{direct(transaction(both, A, A)), direct(transaction(0, B, B))}},
+        {WITHOUT(checksFollowAllBegins), WITHOUT(peerComparesBase), WITHOUT(preparedBlocksReads)});
+    add(cases, "direct/check-updates",
+        {{update(A), then(update(A, y)), direct(transaction(0, B, C))}},
+        {WITHOUT(prepareNeedsLock), WITHOUT(readAwaitsPeerIntent)});
+    add(cases, "direct/check-mixed",
+        {{direct(transaction(both, A, A)), direct(transaction(0, B, B), only(y))}});
+    add(cases, "direct/check-restart", {{atA, direct(reader(B))}, 1, restarts | removal},
+        {WITHOUT(dropRefusesBranches), WITHOUT(coordinatorComparesBase)});
+    add(cases, "direct/retry",
+        {{forwarded(pop(A), {B}), direct(transaction(C))}, 1, initialElement | removal});
+    add(cases, "direct/five-update", {{atA, update(E)}, 1, fiveReplicas | shortDeadlines});
+    add(cases, "direct/five-two",
+        {{atA, direct(transaction(E))}, 1, fiveReplicas | restarts | removal});
+    add(cases, "direct/move", {{direct(transaction(C)), update(D)}, 0, move | removal});
+    add(cases, "direct/purge", {{pop(A), atB}, 2, initialElement | purge | removal});
+}
+
+void addDropCases(std::vector<Case>& cases) {
+    constexpr unsigned settling = decisionRemoval | dropSettlements;
+    const Command dropped = direct(transaction(A));
+    add(cases, "drop/read", {{dropped, get(B)}, 1, settling | restarts},
+        {WITHOUT(dropLastsUntilSettled), WITHOUT(settlementFollowsDrop)});
+    add(cases, "drop/update", {{dropped, update(B)}, 1, settling},
+        {WITHOUT(dropLastsUntilSettled)});
+    add(cases, "drop/direct", {{dropped, direct(transaction(B))}, 1, settling | restarts},
+        {WITHOUT(dropLastsUntilSettled)});
+    add(cases, "drop/locked", {{transaction(A), transaction(B)}, 0, settling});
+}
+
+void addPatchCases(std::vector<Case>& cases) {
+    add(cases, "patch/updates", {{update(A), update(B)}, 2, patches | restarts});
+    add(cases, "patch/chain", {{update(A), then(update(A)), then(update(A))}, 1, patches},
+        {WITHOUT(acceptorHoldsBase)});
+    add(cases, "patch/adoption", {{update(A), then(update(A)), get(B)}, 1, patches},
+        {WITHOUT(adopterHoldsBase)});
+}
+
+void addExpiryCases(std::vector<Case>& cases) {
+    const std::vector<Command> reads = {expiry(), persist(A), get(B), then(get(C))};
+    add(cases, "expiry/read", {reads, 1, initialElement},
+        {WITHOUT(readLocksExpiredKey), WITHOUT(expiryIsChosen)});
+    add(cases, "expiry/refusal",
+        {{expiry(), persist(A), get(B)}, 0, initialElement | refusalByClock},
+        {WITHOUT(readLocksExpiredKey)});
+    add(cases, "expiry/skew", {{expiry(), persist(A), get(B)}, 1, initialElement | clockSkew});
+    add(cases, "expiry/update", {{expiry(), persist(A), update(B)}, 1, initialElement | restarts});
+    add(cases, "expiry/check", {{expiry(), persist(A), direct(reader(B))}, 1, initialElement},
+        {WITHOUT(expiryIsChosen)});
+    add(cases, "expiry/transaction",
+        {{expiry(), direct(transaction(only(y), A, A)), get(B, y)}, 0, initialElement},
+        {WITHOUT(preparesPrecedeExpiry)});
 }
 
 }  // namespace
@@ -146,6 +240,10 @@ std::vector<Case> allCases() {
     addPurgeCases(cases);
     addMoveCases(cases);
     addTransactionCases(cases);
+    addDirectCases(cases);
+    addDropCases(cases);
+    addPatchCases(cases);
+    addExpiryCases(cases);
     return cases;
 }
 

@@ -16,7 +16,9 @@ public:
             if (history[index].status == Observation::answered) answered |= only(index);
             if (history[index].status == Observation::pending) pending |= only(index);
         }
-        extend(0, {scenario.has(initialElement) ? only(initialValue) : Value(0), 0});
+        Value initial = scenario.has(initialElement) ? only(initialValue) : 0;
+        if (scenario.hasExpiry()) initial |= only(expiryCommand);
+        extend(0, {initial, 0});
     }
 
     bool exist() const { return finalValues[x] != 0; }
@@ -50,8 +52,9 @@ private:
             const bool hasBranch = command.operation == Operation::transaction &&
                                    key < int(command.coordinators.size());
             if (!isNamed && !hasBranch) continue;
-            const bool showsValue =
-                contains(answered, index) && command.operation != Operation::set;
+            const bool showsValue = contains(answered, index) &&
+                                    command.operation != Operation::set &&
+                                    command.operation != Operation::expiry;
             if (showsValue && history[index].replies[key] != values[key]) return false;
             if (!isNamed) continue;
             switch (command.operation) {
@@ -60,6 +63,9 @@ private:
             case Operation::pop: values[key] = 0; break;
             case Operation::update:
             case Operation::transaction: values[key] |= only(index); break;
+            case Operation::persist: values[key] &= ~only(expiryCommand); break;
+            case Operation::expiry:
+                if (contains(values[key], expiryCommand)) values[key] = 0;
             }
         }
         return true;
@@ -86,6 +92,9 @@ bool keepsGuarantee(const State& state, const Protocol& protocol) {
             for (int node = 0; node < protocol.nodeCount; node++) {
                 if (contains(asked, node)) merged.merge(replicas[node].copy);
             }
+            // A read that finds the key expired does not reply at once.
+            const bool isPast = state.history[expiryCommand].status == Observation::answered;
+            if (isPast && contains(merged.live, expiryDot)) continue;
             if (!orders.mayEndWith(key, protocol.valueOf(merged))) return false;
         }
     }

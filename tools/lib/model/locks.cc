@@ -15,13 +15,16 @@ std::vector<Ballot> Protocol::ballotsAbove(Ballot least, int key) const {
     return ballots;
 }
 
+bool Protocol::isProposing(int key, int node) const {
+    return std::any_of(now.tasks, now.tasks + roles.size(), [&](const Task& task) {
+        return task.phase == Phase::proposing && task.key == key && task.node == node;
+    });
+}
+
 // Whether the replica grants no lock and takes no proposal.
 bool Protocol::isBlocked(int key, int node) const {
     if (now.keys[key].replicas[node].prepared && follows(Rule::preparedBlocksWriters)) return true;
-    return follows(Rule::ownProposalBlocks) &&
-           std::any_of(now.tasks, now.tasks + roles.size(), [&](const Task& task) {
-               return task.phase == Phase::proposing && task.key == key && task.node == node;
-           });
+    return follows(Rule::ownProposalBlocks) && isProposing(key, node);
 }
 
 // The first grant fixes the ballot: the one that was asked for, or a raised one.
@@ -31,7 +34,7 @@ void Protocol::beginLocking(int task, int stage) {
     const bool isAnyOpen = std::any_of(replicas, replicas + nodeCount, [](const Replica& replica) {
         return replica.hasIntent();
     });
-    if (runs(task, Operation::get) && !isAnyOpen) return;
+    if (runs(task, Operation::get) && !isAnyOpen && !now.pastExpiry) return;
     for (int node = 0; node < nodeCount; node++) {
         if (node == self.node || !contains(holders(stage), node)) continue;
         if (isBlocked(self.key, node)) continue;
@@ -98,7 +101,10 @@ void Protocol::open(int task) {
     State& next = step("promises last", task, self.node);
     Replica& replica = next.keys[self.key].replicas[self.node];
     const Round& round = next.tasks[task].round;
-    merge(next, self.key, self.node, round.shown);
+    // For a large collection this is a fetch, which brings the base of any intent that was shown.
+    if (follows(Rule::adopterHoldsBase) || round.intent.version <= round.shown.version) {
+        merge(next, self.key, self.node, round.shown);
+    }
     grant(next, task, self.node);
     if (round.intent.version <= replica.copy.version || !follows(Rule::adoption)) {
         evaluate(next, task);

@@ -7,6 +7,7 @@ Value Protocol::valueOf(const Record& record) const {
     Value value = 0;
     if (contains(record.live, initialDot)) value |= only(initialValue);
     if (contains(record.live, repeatedDot)) value |= only(repeatedValue);
+    if (contains(record.live, expiryDot)) value |= only(expiryCommand);
     for (int task = 0; !isSettler(task); task++) {
         if (!contains(record.live, task)) continue;
         value |= only(contains(value, roles[task].command) ? repeatedValue : roles[task].command);
@@ -14,13 +15,30 @@ Value Protocol::valueOf(const Record& record) const {
     return value;
 }
 
-// Returns false if the command changes nothing.
+bool Protocol::changes(int task, const Record& record) const {
+    switch (commandOf(task).operation) {
+    case Operation::get: return false;
+    case Operation::pop: return record.live;
+    case Operation::persist: return contains(record.live, expiryDot);
+    default: return contains(commandOf(task).keys, first.tasks[task].key);
+    }
+}
+
+// Returns false if there is nothing to write. Any command deletes a key that it finds expired.
 bool Protocol::apply(int task, Record& record) const {
-    if (runs(task, Operation::get) || (runs(task, Operation::pop) && !record.live)) return false;
+    const bool isExpired = hasExpired(record, first.tasks[task].node);
+    if (isExpired) record.live = 0;
+    const bool isChanged = changes(task, record);
+    if (!isChanged && !(isExpired && follows(Rule::expiryIsChosen))) return false;
     const Set dot = only(contains(record.context, task) ? repeatedDot : task);
     record.context |= dot;
-    if (runs(task, Operation::pop) || runs(task, Operation::set)) record.live = 0;
-    if (!runs(task, Operation::pop)) record.live |= dot;
+    if (!isChanged) return true;
+    switch (commandOf(task).operation) {
+    case Operation::pop: record.live = 0; break;
+    case Operation::set: record.live = dot; break;
+    case Operation::persist: record.live &= ~only(expiryDot); break;
+    default: record.live |= dot;
+    }
     return true;
 }
 
@@ -32,7 +50,8 @@ void Protocol::evaluate(State& state, int task) const {
         return resolveDoubt(state, task, record);
     }
     if (self.isInDoubt || isSettler(task)) return propose(state, task, Purpose::settlement, record);
-    self.reply = {Reply::value, runs(task, Operation::set) ? Value(0) : valueOf(record)};
+    self.reply = {Reply::value, shownValue(record, self.node)};
+    if (runs(task, Operation::set)) self.reply.elements = 0;
     if (runs(task, Operation::transaction)) return beginBranch(state, task, record);
     if (commandOf(task).isForwarded) return evaluateForwarded(state, task, record);
     if (!apply(task, record)) return answer(state, task, self.reply);
@@ -43,10 +62,13 @@ void Protocol::propose(State& state, int task, Purpose purpose, Record record) c
     Task& self = state.tasks[task];
     Round& round = self.round;
     record.version = round.ballot;
-    const Ballot base = state.keys[self.key].replicas[self.node].copy.version;
+    const Record& own = state.keys[self.key].replicas[self.node].copy;
+    if (scenario.has(patches) && purpose != Purpose::adoption) record.base = own.context;
     const bool isDirect = !isMajority(round.answered, round.stage);
-    if (!isDirect || !follows(Rule::dropRefusesDirect)) round.refusing = 0;
-    round.proposal = {record, base, isDirect, round.stage, self.key, targetsOf(self)};
+    const Set refusing = isDirect && follows(Rule::dropRefusesDirect) ? round.refusing : 0;
+    round.proposal =
+        {record, own.version, isDirect, round.stage, self.key, targetsOf(self), refusing};
+    round.refusing = 0;
     round.purpose = purpose;
     round.shown = round.intent = {};
     self.phase = Phase::proposing;
@@ -62,7 +84,7 @@ Set Protocol::targetsOf(const Task& task) const {
             targets |= only(node);
         }
     }
-    return targets & holders(round.stage) & ~round.refusing & ~only(task.node);
+    return targets & holders(round.stage) & ~only(task.node);
 }
 
 void Protocol::proposeDirectly(int task, int stage) {
@@ -83,10 +105,15 @@ void Protocol::proposeDirectly(int task, int stage) {
 
 // Adds the step in which the replica accepts the proposal. Returns null if it refuses.
 State* Protocol::accept(const Proposal& proposal, const char* action, int task, int node) {
-    if (!contains(proposal.targets, node) || isBlocked(proposal.key, node)) return nullptr;
+    if (!contains(proposal.targets & ~proposal.refusing, node)) return nullptr;
+    if (isBlocked(proposal.key, node)) return nullptr;
     if (proposal.stage < oldestStage(now) && follows(Rule::stageRefusesEarlier)) return nullptr;
     Replica replica = now.keys[proposal.key].replicas[node];
     if (replica.intent.version == proposal.base) replica.merge(replica.intent);  // A notice.
+    // A fetch of the base is an earlier step of repair.
+    if (!replica.copy.holdsBaseOf(proposal.record) && follows(Rule::acceptorHoldsBase)) {
+        return nullptr;
+    }
 
     const Ballot ballot = proposal.record.version;
     if (ballot <= std::max(replica.copy.version, replica.intent.version)) return nullptr;
@@ -146,6 +173,8 @@ void Protocol::choose(int task) {
     }
     State& next = step("is chosen", task, self.node);
     merge(next, self.key, self.node, record);
+    if (scenario.has(patches)) next.keys[self.key].late = record;
+    if (round.purpose == Purpose::settlement) forgetDrop(next, self.key, self.node);
     switch (round.purpose) {
     case Purpose::command: return answer(next, task, self.reply);
     case Purpose::adoption: return endRound(next, task, Phase::ready);

@@ -25,7 +25,7 @@ Protocol::Protocol(const Scenario& scenario) : scenario(scenario), nodeCount(sce
     if (!scenario.has(initialElement)) return;
     for (int node = 0; node < nodeCount; node++) {
         Record& copy = first.keys[x].replicas[node].copy;
-        copy.context = copy.live = only(initialDot);
+        copy.context = copy.live = only(initialDot) | (scenario.hasExpiry() ? only(expiryDot) : 0);
     }
 }
 
@@ -40,6 +40,10 @@ std::vector<Step>& Protocol::stepsFrom(const State& state) {
             for (int stage = oldestStage(now); stage <= now.stage; stage++) {
                 if (!contains(holders(stage), now.tasks[task].node)) continue;
                 if (!isSettler(task) && !contains(commandOf(task).stages, stage)) continue;
+                if (isDirect(task) && now.tasks[task].phase == Phase::unsent) {
+                    beginDirectly(task, stage);
+                    continue;
+                }
                 beginRead(task, stage);
                 proposeDirectly(task, stage);
                 beginLocking(task, stage);
@@ -48,7 +52,7 @@ std::vector<Step>& Protocol::stepsFrom(const State& state) {
         case Phase::reading: continueRead(task); break;
         case Phase::locking: continueLocking(task); break;
         case Phase::proposing: continueProposal(task); break;
-        case Phase::holding: break;
+        case Phase::holding: commitAlone(task); break;
         case Phase::ended: beginSettlement(task); break;
         }
     }
@@ -59,11 +63,15 @@ std::vector<Step>& Protocol::stepsFrom(const State& state) {
     deliverStrays();
     for (int node = 0; node < nodeCount; node++) {
         if (!contains(holders(oldestStage(now)) | holders(now.stage), node)) continue;
-        for (int key = 0; key < keyCount; key++) repair(key, node);
+        for (int key = 0; key < keyCount; key++) {
+            repair(key, node);
+            continueDrop(key, node);
+        }
         if (scenario.has(restarts) && now.faults < scenario.faults) restart(node);
     }
     if (scenario.has(purge)) now.isPurging ? continuePurge() : beginPurge();
     if (scenario.has(move)) advanceMove();
+    if (scenario.hasExpiry()) passTime();
     return steps;
 }
 
@@ -158,13 +166,9 @@ void Protocol::repair(int key, int node) {
 void Protocol::restart(int node) {
     State& next = step("restarts", -1, node);
     next.faults++;
+    loseDrops(next, node);
     for (int task = 0; task < int(roles.size()); task++) {
         const Task& lost = now.tasks[task];
-        // It forgets which intents it has dropped. But proposals to it are lost with its
-        // connections, and no round from before a new connection uses that.
-        if (lost.phase != Phase::proposing && !follows(Rule::reconnectRestartsRounds)) {
-            next.tasks[task].round.refusing &= ~only(node);
-        }
         if (lost.node != node || !(lost.isInRound() || lost.phase == Phase::ready)) continue;
         if (lost.phase == Phase::holding) continue;  // Its record is in the transaction's intents.
         if (lost.phase == Phase::proposing) leaveStray(next, lost.round.proposal);
@@ -175,6 +179,10 @@ void Protocol::restart(int node) {
         replica.lock = 0;
         if (!follows(Rule::restartKeepsPromises)) replica.promise = replica.intent.version;
         if (!follows(Rule::restartKeepsIntents)) replica.dropIntent();
+        for (int branch = 0; branch < tasksMax; branch++) {
+            if (follows(Rule::emptyIntentsAreDurable) || writes(branch)) continue;
+            replica.prepared &= ~only(branch);
+        }
     }
 }
 

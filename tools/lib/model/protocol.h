@@ -4,6 +4,8 @@
 // A message is lost or refused if its step is never taken.
 #pragma once
 
+#include <utility>
+
 #include "state.h"
 
 namespace model {
@@ -43,6 +45,9 @@ public:
     // proposals.cc
     Value valueOf(const Record& record) const;
 
+    // direct.cc
+    bool isDirect(int task) const;
+
 private:
     State first{};
     State now{};
@@ -66,6 +71,7 @@ private:
 
     // locks.cc
     std::vector<Ballot> ballotsAbove(Ballot least, int key) const;
+    bool isProposing(int key, int node) const;
     bool isBlocked(int key, int node) const;
     void beginLocking(int task, int stage);
     void continueLocking(int task);
@@ -75,10 +81,13 @@ private:
 
     // reads.cc
     bool refusesReads(const Replica& replica) const;
+    bool awaitsIntent(int task, int node);
+    void endWriteLock(State& state, int key, int node) const;
     void beginRead(int task, int stage);
     void continueRead(int task);
 
     // proposals.cc
+    bool changes(int task, const Record& record) const;
     bool apply(int task, Record& record) const;
     void evaluate(State& state, int task) const;
     void propose(State& state, int task, Purpose purpose, Record record) const;
@@ -108,12 +117,35 @@ private:
     void advanceMove();
 
     // transactions.cc
+    std::pair<int, int> branchesOf(int command) const;
     bool writes(int branch) const;
+    bool getsIntent(int branch) const;
     void beginBranch(State& state, int branch, Record record) const;
     void continueTransaction(int command);
     void prepare(int branch);
-    void refuseEarlierRounds(State& state, int key, int node) const;
     void finish(int branch, Decision decision);
+
+    // direct.cc
+    bool onlyChecks(int command) const;
+    void beginDirectly(int task, int stage);
+    bool keepsBase(int branch) const;
+    bool mayAsk(int branch, int node) const;
+    void prepareDirectly(int branch);
+    void checkBase(int branch);
+    void commitAlone(int task);
+
+    // drops.cc
+    void rememberDrop(State& state, int key, int node) const;
+    void forgetDrop(State& state, int key, int node) const;
+    void loseDrops(State& state, int node) const;
+    void continueDrop(int key, int node);
+
+    // expiry.cc
+    bool hasExpired(const Record& record, int node) const;
+    Value shownValue(const Record& record, int node) const;
+    bool hasOutlivedKey(int command) const;
+    void passTime();
+    void refuseByClock(State& state) const;
 };
 
 }  // namespace model

@@ -12,8 +12,7 @@ void Protocol::beginPurge() {
     for (int node = 0; node < nodeCount; node++) {
         if (!contains(holders(now.stage), node)) continue;
         const Replica& replica = replicas[node];
-        const bool isEqual = replica.copy.covers(tombstone) && tombstone.covers(replica.copy);
-        if (!isEqual && follows(Rule::purgeNeedsAllReplicas)) return;
+        if (!replica.copy.equals(tombstone) && follows(Rule::purgeNeedsAllReplicas)) return;
         if (replica.hasIntent() || replica.prepared) return;
     }
     for (const Task& task : now.tasks) {

@@ -64,6 +64,7 @@ void reduceStrays(State& state, const Protocol& protocol) {
         }
         const bool isOutdated = stray.stage < protocol.oldestStage(state) &&
                                 protocol.scenario.follows(Rule::stageRefusesEarlier);
+        stray.refusing &= stray.targets;
         if (!stray.targets || isOutdated) stray = {};
     }
     std::sort(state.strays, state.strays + straysMax, [](const auto& one, const auto& other) {
@@ -92,6 +93,32 @@ void reduceRound(Task& task, const State& state, const Protocol& protocol) {
     if (own.covers(round.shown)) round.shown = {};
 }
 
+// Once a transaction is decided, only its records and intents matter.
+void reduceBranch(State& state, int branch, const Protocol& protocol) {
+    Task& task = state.tasks[branch];
+    if (task.phase != Phase::holding || !protocol.scenario.follows(Rule::abortWins)) return;
+    if (state.decisions[protocol.roles[branch].command] == Decision::none) return;
+    const Round former = std::exchange(task.round, Round{});
+    task.round.stage = former.stage;
+    task.round.shown = former.shown;
+    task.reply = {};
+    for (Replica& replica : state.keys[task.key].replicas) replica.lock &= ~only(branch);
+}
+
+// A direct branch that has lost its coordinator's lock can only abort. Its attempt leaves promises
+// and intents that are dropped, so it is no step either.
+bool hasFutileBranch(const State& state, const Protocol& protocol) {
+    if (!protocol.scenario.follows(Rule::prepareNeedsLock)) return false;
+    for (int branch = 0; branch < tasksMax; branch++) {
+        const Task& task = state.tasks[branch];
+        if (task.phase != Phase::holding || task.round.accepted) continue;
+        if (!protocol.isDirect(branch)) continue;
+        if (state.decisions[protocol.roles[branch].command] != Decision::none) continue;
+        if (!contains(state.keys[task.key].replicas[task.node].lock, branch)) return true;
+    }
+    return false;
+}
+
 // The nodes that have not promised more than the ballot.
 Set willingNodes(const Key& key, Ballot ballot) {
     Set willing = 0;
@@ -105,6 +132,7 @@ Set willingNodes(const Key& key, Ballot ballot) {
 
 bool hasFutileRound(const State& state, const Protocol& protocol) {
     if (!reliesOnPromises(protocol.scenario)) return false;
+    if (hasFutileBranch(state, protocol)) return true;
     return std::any_of(state.tasks, state.tasks + tasksMax, [&](const Task& task) {
         const Round& round = task.round;
         if (task.phase != Phase::locking && (task.phase != Phase::proposing || round.accepted)) {
@@ -118,6 +146,7 @@ bool hasFutileRound(const State& state, const Protocol& protocol) {
 
 void reduce(State& state, const Protocol& protocol) {
     for (Task& task : state.tasks) reduceRound(task, state, protocol);
+    for (int branch = 0; branch < tasksMax; branch++) reduceBranch(state, branch, protocol);
     for (int key = 0; key < protocol.keyCount; key++) reduceReplicas(state.keys[key], protocol);
     reduceStrays(state, protocol);
     for (int key = 0; key < protocol.keyCount; key++) renumberBallots(state, key);

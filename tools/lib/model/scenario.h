@@ -68,9 +68,32 @@ enum class Rule {
     commitHasVersion,
     abortWins,
     decisionOutlivesWrites,
+    writeLockRefusesReads,
+    // Dropped intents
     dropRefusesEarlierRounds,
     dropRefusesDirect,
+    dropRefusesBranches,
+    dropLastsUntilSettled,
+    settlementFollowsDrop,
     reconnectRestartsRounds,
+    // Direct attempts
+    beginNeedsNoIntent,
+    coordinatorComparesBase,
+    peerComparesBase,
+    prepareNeedsNoIntent,
+    prepareNeedsNoProposal,
+    prepareIsPromise,
+    directReadsGetIntents,
+    lockedReadsGetIntents,
+    emptyIntentsAreDurable,
+    checksFollowAllBegins,
+    // Patches
+    acceptorHoldsBase,
+    adopterHoldsBase,
+    // Expiry
+    readLocksExpiredKey,
+    expiryIsChosen,
+    preparesPrecedeExpiry,
 };
 
 // A key's value is a set of elements. Each command adds its own, so a reply shows what it has seen.
@@ -80,7 +103,12 @@ enum class Operation {
     update,       // Returns the elements, and adds one.
     pop,          // Returns the elements, and removes them. It writes nothing if there are none.
     transaction,  // Returns the elements of its keys, and adds one to each that it writes.
+    persist,      // Returns the elements, and removes the expiry time if there is one.
+    expiry,       // No client's command: the moment at which x expires, unless it was persisted.
 };
+
+// If a scenario has an expiry, it is this command. Its element shows that x has an expiry time.
+constexpr int expiryCommand = 0;
 
 // How a command follows the previous one of its scenario.
 enum class Order { concurrent, afterReply, pipelined };
@@ -93,6 +121,7 @@ struct Command {
     bool isForwarded = false;
     Order order = Order::concurrent;
     Set stages = 0xF;  // Those in which its rounds can begin.
+    Set directKeys = 0;  // Those whose branches begin without a round.
 };
 
 // What a scenario has besides its commands.
@@ -107,6 +136,10 @@ enum Feature : unsigned {
     purge = 1 << 7,
     move = 1 << 8,  // From {A, B, C} to {A, B, D}.
     decisionRemoval = 1 << 9,
+    dropSettlements = 1 << 10,  // A replica settles a key whose intent it has dropped.
+    patches = 1 << 11,
+    clockSkew = 1 << 12,       // Each node reaches the expiry time in a step of its own.
+    refusalByClock = 1 << 13,  // At the expiry time, all reads and proposals in flight fail.
 };
 
 struct Scenario {
@@ -118,6 +151,7 @@ struct Scenario {
 
     bool has(Feature feature) const { return features & feature; }
     bool follows(Rule rule) const { return rule != removed; }
+    bool hasExpiry() const { return commands[expiryCommand].operation == Operation::expiry; }
     int nodeCount() const { return has(fiveReplicas) ? 5 : has(move) ? 4 : 3; }
 };
 

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "guarantee.h"
+#include "patches.h"
 #include "reduction.h"
 #include "trace.h"
 
@@ -107,7 +108,7 @@ Result search(const Scenario& scenario) {
             reduce(state, protocol);
             if (!visited.insert(state)) continue;
             origins.push_back({parent, index});
-            if (!keepsGuarantee(state, protocol)) {
+            if (!keepsGuarantee(state, protocol) || !majoritiesHoldWrites(state, protocol)) {
                 return {visited.count, true, answersAll, replay(protocol, origins)};
             }
             answersAll |= hasAllReplies(state, scenario);

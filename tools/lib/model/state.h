@@ -13,8 +13,8 @@ constexpr int straysMax = 3;
 // Only the order of a key's ballots matters. They are 2, 4, 6 and so on, and a new one is odd.
 using Ballot = uint8_t;
 
-// A task's dot is its index. These two belong to no task.
-constexpr int initialDot = 6, repeatedDot = 7;
+// A task's dot is its index. These three belong to no task that writes.
+constexpr int expiryDot = 5, initialDot = 6, repeatedDot = 7;
 
 // A set of elements: one for each command, and these two.
 using Value = uint8_t;
@@ -30,20 +30,27 @@ struct Record {
     Ballot version;
     Set context;
     Set live;
+    Set base;  // For a patch, the context that a copy needs to merge it.
     uint8_t releasedBelow;
     Reply receipts[ticketsMax];
 
+    bool holdsBaseOf(const Record& other) const { return includes(context, other.base); }
+
     void merge(const Record& other) {
+        if (!holdsBaseOf(other)) return;
         const Set kept = (live & other.live) | (live & ~other.context) | (other.live & ~context);
         const Set seen = context | other.context;
         if (other.version > version) *this = other;
         live = kept;
         context = seen;
+        base = 0;
     }
 
     bool covers(const Record& other) const {
         return version >= other.version && includes(context, other.context);
     }
+
+    bool equals(const Record& other) const { return covers(other) && other.covers(*this); }
 };
 
 struct Replica {
@@ -53,6 +60,7 @@ struct Replica {
     Ballot promise;  // The key's promise or the floor, whichever is higher.
     Set lock;        // The transaction's branch that has the lock, if any.
     Set prepared;    // The branch whose intent is stored here, if any.
+    bool remembersDrop;
 
     bool hasIntent() const { return intent.version != 0; }
     Ballot highest() const { return std::max(promise, copy.version); }
@@ -70,7 +78,8 @@ struct Replica {
 
 struct Key {
     Replica replicas[nodesMax];
-    Record late;  // The last copy that a merge has replaced, while a replica still lacks it.
+    // The last copy that a merge has replaced, or the last chosen patch, while a replica lacks it.
+    Record late;
 };
 
 struct Proposal {
@@ -80,6 +89,7 @@ struct Proposal {
     uint8_t stage;
     uint8_t key;
     Set targets;
+    Set refusing;  // As in its round, if it is direct.
 };
 
 enum class Phase : uint8_t { unsent, ready, reading, locking, proposing, holding, ended };
@@ -94,7 +104,7 @@ struct Round {
     Set refusing;    // The replicas that have dropped a transaction's intent since it began.
     Set accepted;    // The replicas that have accepted its proposal, or prepared its branch.
     Record shown;    // The merged copies. For a branch that holds its locks, its private copy.
-    Record intent;   // The highest that a grant has shown.
+    Record intent;   // The highest that a grant has shown. For a direct branch, its base.
     Purpose purpose;
     Proposal proposal;
 };
@@ -129,8 +139,9 @@ struct State {
     Decision decisions[commandsMax];
     uint8_t faults;
     uint8_t stage;
+    Set pastExpiry;  // The nodes whose clocks have reached x's expiry time.
     bool isPurging;
-    Ballot tombstone;     // The version that the purge deletes.
+    Ballot tombstone;  // The version that the purge deletes.
 };
 
 static_assert(std::has_unique_object_representations_v<State>);

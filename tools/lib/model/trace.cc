@@ -1,6 +1,6 @@
 // A replica is shown as `A {i0}v2 p4 intent {i01}v4`: its elements, version, promise and intent.
 // An element is a command's number, `i` for the initial one, or `!` for a write that ran twice.
-// Each step renumbers the ballots.
+// With an expiry, element 0 is the expiry time. Each step renumbers the ballots.
 #include "trace.h"
 
 namespace model {
@@ -23,7 +23,7 @@ std::string show(const Record& record, const Protocol& protocol) {
 std::string nameOfTask(int task, const Protocol& protocol) {
     const auto [command, attempt] = protocol.roles[task];
     if (command < 0) return "a settlement";
-    const char* names[] = {"get", "set", "update", "pop", "transaction"};
+    const char* names[] = {"get", "set", "update", "pop", "transaction", "persist"};
     const Task& first = protocol.initial().tasks[task];
     return (attempt > 0 ? "retry of " : "") +
            std::string(names[int(protocol.scenario.commands[command].operation)]) + " " +
@@ -40,7 +40,7 @@ std::string describe(const Step& step, const State& before, const Protocol& prot
         const Observation& seen = step.state.history[command];
         if (seen.status == before.history[command].status) continue;
         if (seen.status == Observation::failed) line += ", and fails";
-        if (seen.status != Observation::answered) continue;
+        if (seen.status != Observation::answered || step.task < 0) continue;
         line += ", reply ";
         for (int key = 0; key < protocol.keyCount; key++) line += show(seen.replies[key]);
     }
@@ -55,6 +55,7 @@ std::string describe(const Step& step, const State& before, const Protocol& prot
             }
             if (replica.hasIntent()) line += " intent " + show(replica.intent, protocol);
             if (replica.prepared) line += " prepared";
+            if (replica.remembersDrop) line += " dropped";
         }
     }
     return line;

@@ -1,32 +1,42 @@
 // Two-phase commit over locking rounds. The decision is an ordered key itself, and so is modelled
-// as a register that is written once.
+// as a register that is written once. The driver replies as it commits, before any replica merges.
 #include <utility>
 
 #include "protocol.h"
 
 namespace model {
 
-bool Protocol::writes(int branch) const {
-    return contains(commandOf(branch).keys, first.tasks[branch].key);
+// The first of its tasks, and the end of them.
+std::pair<int, int> Protocol::branchesOf(int command) const {
+    int start = 0;
+    while (roles[start].command != command) start++;
+    return {start, start + scenario.commands[command].coordinators.size()};
+}
+
+bool Protocol::writes(int branch) const { return now.tasks[branch].round.shown.context != 0; }
+
+// In a direct attempt that writes, a key that was only read gets an empty intent.
+bool Protocol::getsIntent(int branch) const {
+    if (writes(branch)) return true;
+    if (!commandOf(branch).directKeys || onlyChecks(roles[branch].command)) return false;
+    return follows(isDirect(branch) ? Rule::directReadsGetIntents : Rule::lockedReadsGetIntents);
 }
 
 // The branch has its locks, and no intent is open.
 void Protocol::beginBranch(State& state, int branch, Record record) const {
     Task& self = state.tasks[branch];
-    if (writes(branch)) apply(branch, record);
+    const bool isWritten = apply(branch, record);
     if (follows(Rule::commitHasVersion)) record.version = self.round.ballot;
     const Round locked = std::exchange(self.round, Round{});
     self.round.stage = locked.stage;
     self.round.answered = locked.answered;
-    if (writes(branch)) self.round.shown = record;
+    if (isWritten) self.round.shown = record;
     self.phase = Phase::holding;
 }
 
 void Protocol::continueTransaction(int command) {
-    int start = 0;
-    while (roles[start].command != command) start++;
-    const int end = start + scenario.commands[command].coordinators.size();
-    const auto all = [&](auto holds) {
+    const auto [start, end] = branchesOf(command);
+    const auto all = [start = start, end = end](auto holds) {
         for (int branch = start; branch < end; branch++) {
             if (!holds(branch)) return false;
         }
@@ -46,33 +56,34 @@ void Protocol::continueTransaction(int command) {
         }
         return isMajority(stored, now.stage) || !follows(Rule::decisionOutlivesWrites);
     };
-    const auto reply = [&](State& state) {
-        state.history[command].status = Observation::answered;
-        for (int branch = start; branch < end; branch++) {
-            state.history[command].replies[branch - start] = now.tasks[branch].reply.elements;
-        }
-    };
 
     const Decision decision = now.decisions[command];
     const bool mayCommit =
         decision == Decision::none || (decision == Decision::abort && !follows(Rule::abortWins));
     if (mayCommit && all(isHolding) && all(isPrepared)) {
         State& next = step("commits", start, -1);
-        next.decisions[command] = Decision::commit;
-        // The driver replies once the writes are stored. Replying now is the stricter check.
-        if (!scenario.has(decisionRemoval)) reply(next);
+        next.history[command].status = Observation::answered;
+        for (int branch = start; branch < end; branch++) {
+            next.history[command].replies[branch - start] = now.tasks[branch].reply.elements;
+            if (onlyChecks(command)) endRound(next, branch, Phase::ended);
+        }
+        if (!onlyChecks(command)) next.decisions[command] = Decision::commit;
     }
-    if (decision == Decision::none && all(isHolding)) {
-        for (int branch = start; branch < end; branch++) prepare(branch);
+    const bool mayPrepare =
+        all(isHolding) || (onlyChecks(command) && !follows(Rule::checksFollowAllBegins));
+    if (decision == Decision::none && mayPrepare && !hasOutlivedKey(command)) {
+        for (int branch = start; branch < end; branch++) {
+            if (isHolding(branch)) prepare(branch);
+        }
+    }
+    if (decision == Decision::none && all(isHolding) && !onlyChecks(command)) {
         // By the driver, or by a replica that recovers its intent.
         State& next = step("aborts", start, -1);
         next.decisions[command] = Decision::abort;
         next.history[command].status = Observation::failed;
     }
     if (decision == Decision::commit && scenario.has(decisionRemoval) && all(isStored)) {
-        State& next = step("removes its decision", start, -1);
-        next.decisions[command] = Decision::removed;
-        reply(next);
+        step("removes its decision", start, -1).decisions[command] = Decision::removed;
     }
     if (decision == Decision::none) return;
     for (int branch = start; branch < end; branch++) {
@@ -82,36 +93,18 @@ void Protocol::continueTransaction(int command) {
 
 // A replica stores the branch's intent, or confirms its lock. The coordinator is first.
 void Protocol::prepare(int branch) {
+    if (isDirect(branch)) return getsIntent(branch) ? prepareDirectly(branch) : checkBase(branch);
     const Task& self = now.tasks[branch];
     for (int node = 0; node < nodeCount; node++) {
         if (!contains(self.round.answered & ~self.round.accepted, node)) continue;
         if (node != self.node && !self.round.accepted) continue;
         const bool hasLock = contains(replicaOf(branch, node).lock, branch);
         if (!hasLock && follows(Rule::prepareNeedsLock)) continue;
-        State& next = step(writes(branch) ? "is prepared" : "confirms its lock", branch, node);
+        State& next = step(getsIntent(branch) ? "is prepared" : "confirms its lock", branch, node);
         next.tasks[branch].round.accepted |= only(node);
         Replica& replica = next.keys[self.key].replicas[node];
         replica.lock = 0;  // Its intent blocks the key from now on.
-        if (writes(branch)) replica.prepared |= only(branch);
-    }
-}
-
-// The replica has dropped the intent of a committed write, which earlier rounds may not have seen.
-void Protocol::refuseEarlierRounds(State& state, int key, int node) const {
-    const auto refuses = [&](Proposal& proposal) {
-        if (!follows(Rule::dropRefusesDirect)) return false;
-        if (proposal.key != key || !proposal.isDirect) return false;
-        proposal.targets &= ~only(node);
-        return true;
-    };
-    for (Task& task : state.tasks) {
-        const bool isAsking = task.phase == Phase::reading || task.phase == Phase::locking;
-        if ((isAsking && task.key == key) || refuses(task.round.proposal)) {
-            task.round.refusing |= only(node);
-        }
-    }
-    for (Proposal& stray : state.strays) {
-        if (refuses(stray) && !stray.targets) stray = {};
+        if (getsIntent(branch)) replica.prepared |= only(branch);
     }
 }
 
@@ -123,13 +116,13 @@ void Protocol::finish(int branch, Decision decision) {
         const Replica& replica = replicaOf(branch, node);
         if (!contains(replica.prepared, branch)) continue;
         hasIntents = true;
-        const bool isCommit = decision == Decision::commit;
+        const bool isCommit = decision == Decision::commit && writes(branch);
         State& next = step(isCommit ? "merges its intent" : "drops its intent", branch, node);
         next.keys[self.key].replicas[node].prepared &= ~only(branch);
         if (isCommit) {
             merge(next, self.key, node, self.round.shown);
-        } else if (decision == Decision::removed && follows(Rule::dropRefusesEarlierRounds)) {
-            refuseEarlierRounds(next, self.key, node);
+        } else if (decision == Decision::removed && writes(branch)) {
+            rememberDrop(next, self.key, node);
         }
     }
     // The record stays until the decision's removal has been judged.
