@@ -10,13 +10,14 @@ from pathlib import Path
 
 from harness.programs import build
 
-from . import datatypes, machine, rude, setup
+from . import datatypes, machine, rounds, rude, setup
 from .report import Report
 from .runner import Runner, Settings
 from .sections import SECTIONS
 from .servers import Programs, StartError
 
 REPOSITORY = Path(__file__).resolve().parents[3]
+ROWS = [*datatypes.ROWS, *rounds.ROWS]
 
 
 class Parser(argparse.ArgumentParser):
@@ -61,8 +62,9 @@ def parse(arguments):
         help="moves: keys (5000000; with --quick 50000); follow: keys (500000; 50000);"
         " latency: keys (1000000; 200000)")
     parser.add_argument(
-        "--rows", type=lambda text: text.split(","), default=datatypes.ROWS, metavar="NAME,...",
-        help=f"types: only these ({', '.join(datatypes.ROWS)})")
+        "--rows", type=lambda text: text.split(","), default=ROWS, metavar="NAME,...",
+        help=f"types: only these ({', '.join(datatypes.ROWS)});"
+        f" rounds: only these ({', '.join(rounds.ROWS)})")
     parser.add_argument(
         "--elements", type=int, metavar="COUNT",
         help="types: the largest collection (10000000; with --quick 100000)")
@@ -71,7 +73,8 @@ def parse(arguments):
         help=f"fairness: only this client; repeatable ({', '.join(rude.ALL)})")
     parser.add_argument(
         "--compare", type=Path, metavar="FILE", 
-        help="single, cluster, replicated, latency, instructions: the martlet of another build")
+        help="single, cluster, replicated, latency, instructions, rounds:"
+        " the martlet of another build")
     parser.add_argument(
         "--record", action="store_true",
         help="instructions: store the counts as the last release's; with --compare, that build's")
@@ -81,7 +84,8 @@ def parse(arguments):
     )
     parser.add_argument(
         "--keep", action="store_true",
-        help="leave the servers' data and logs where they are, and say where",
+        help="leave the servers' data and logs where they are, and say where;"
+        " rounds: also callgrind's profiles",
     )
     parser.add_argument(
         "--binaries", type=Path, metavar="DIRECTORY",
@@ -96,7 +100,7 @@ def parse(arguments):
         if name not in SECTIONS:
             parser.error(f"unknown section '{name}'")
     for name in options.rows:
-        if name not in datatypes.ROWS:
+        if name not in ROWS:
             parser.error(f"unknown row '{name}'")
     if options.elements is not None and options.elements < 1000:
         parser.error("'--elements' must be 1000 or more")
@@ -146,7 +150,7 @@ def measure(options):
     setup.install(REPOSITORY, names)
     products = ("martlet", "martlet-bench", "martletctl", "martlet-dump")
     binaries = (options.binaries or build(*products, profile="package")).resolve()
-    for name in ("martlet", "martlet-bench"):
+    for name in ("martlet",) if names == ["rounds"] else ("martlet", "martlet-bench"):
         if not (binaries / name).exists():
             raise setup.SetupError(f"there is no {name} in {binaries}")
     kind = machine.filesystem(options.dir)

@@ -9,6 +9,7 @@ from . import backup, cache, counts, datatypes, documents, jobs, linearizable, r
 from . import workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from . import costs, defaults, follow, latency, migration, outage, regions, replicated
+from .rounds import measure as measure_rounds
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
 from .servers import command, wait_until
@@ -268,6 +269,8 @@ SECTIONS = {
     "replicated": Section("commands that read their keys on three nodes, beside Kvrocks", replicated.measure),
     "layouts": Section("the same on five nodes, and on two shards", replicated.measure_layouts),
     "costs": Section("their messages, allocations and copies; commands on many keys", costs.measure),
+    "rounds": Section(
+        "round trips, fsyncs and instructions of ordered commands", measure_rounds),
     "shards": Section("the cost of a request with 1, 2, 4 and 8 shards", shards.measure),
     "tls": Section("throughput with TLS as a ratio to without, beside Redis' ratio", tls.measure),
     "routing": Section("five nodes, plain and cluster-aware", routing),

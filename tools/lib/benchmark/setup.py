@@ -11,6 +11,7 @@ PACKAGES = {
     "instructions": ["valgrind", "binutils", "gcc"], "client": ["valgrind", "redis-tools"],
     "shards": [], "regions": [], "latency": [], "outage": ["gnuplot-nox"],
     "replicated": ["g++"], "layouts": [], "costs": ["gcc"], "documents": ["gcc"],
+    "rounds": ["valgrind", "binutils", "gcc", "rocksdb-tools"],
     "defaults": ["redis-server", "gnuplot-nox"],
     "single": ["redis-server", "g++"], "cluster": ["redis-server", "g++"],
     "coordination": [], "balancing": [], "client-faults": ["iproute2", "nftables"]}

@@ -39,8 +39,8 @@ def limit(keys: int = KEYS) -> list[Command]:
     return [["EVALSHA", LIMITER_SHA, 1, f"limit:{random.randrange(keys)}"]]
 
 
-def enqueue() -> list[Command]:
-    job = random.randrange(KEYS)
+def enqueue(keys: int = KEYS) -> list[Command]:
+    job = random.randrange(keys)
     return [
         ["MULTI"], ["SADD", "queues", "a"], ["HSET", f"job:{job}", "data", value()],
         ["LPUSH", "jobs", job], ["EXEC"]]

@@ -1,6 +1,7 @@
 """Building programs, and running them in the foreground or in the background."""
 
 import os
+import shutil
 import subprocess
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -45,6 +46,13 @@ def run(
     if result.returncode != status:
         raise Failure(f"{' '.join(line)} exited with {result.returncode}:\n{output[-4000:]}")
     return output
+
+
+def preloadable(source: Path, folder: Path) -> Path:
+    """Compiles a C file into a library for LD_PRELOAD, in this folder."""
+    library = folder / f"{source.stem}.so"
+    run(shutil.which("cc") or "clang", "-shared", "-fPIC", "-O1", "-o", library, source)
+    return library
 
 
 class Process(subprocess.Popen[bytes]):

@@ -1,20 +1,20 @@
 """Real nodes in several regions, with a `WAN` between them."""
 
 import contextlib
-import shutil
-import subprocess
 from collections.abc import Iterator, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import Any
 
 from harness.nodes import SMALL, Node, Nodes, Settings, wait_until_healthy
+from harness.programs import preloadable
 from harness.waiting import wait_for
 
 from .wan import WAN
 
 # The region of the witness.
 WITNESS = "third"
+REDIRECT = Path(__file__).with_name("redirect.c")
 
 
 class Cluster:
@@ -66,10 +66,7 @@ def running(
     The connections of the `spared` region do not use the WAN, and so survive a cut. `settings`
     override `base`.
     """
-    library = folder / "redirect.so"
-    source = Path(__file__).with_name("redirect.c")
-    compiler = shutil.which("cc") or "clang"
-    subprocess.run([compiler, "-shared", "-fPIC", "-O1", "-o", library, source], check=True)
+    library = preloadable(REDIRECT, folder)
     with Nodes(folder, binaries, {**base, **settings}) as nodes:
         regions = {
             name: [nodes.add(f"{name}-{index + 1}") for index in range(size)]

@@ -1,12 +1,11 @@
 """Faults of processes, disks and the network."""
 
-import shutil
 import signal
 import threading
 import time
 from pathlib import Path
 
-from harness.programs import Process, run
+from harness.programs import Process, preloadable, run
 
 # Longer than a job, so that a worker in a job finds its server gone.
 DOWN_SECONDS = 1
@@ -45,13 +44,19 @@ def cut(matches: list[str], seconds: float) -> None:
 class SlowDisk:
     """Acts on the processes that have its environment `variables`."""
 
-    def __init__(self, folder: Path) -> None:
-        library, self._flag = folder / "slow_disk.so", folder / "slow"
-        source = Path(__file__).with_name("slow_disk.c")
-        run(shutil.which("cc") or "clang", "-shared", "-fPIC", "-o", library, source)
-        self.variables = {"LD_PRELOAD": str(library), "SLOW_WHILE": str(self._flag)}
+    def __init__(self, folder: Path, delay_ms: int = 1500) -> None:
+        library = preloadable(Path(__file__).with_name("slow_disk.c"), folder)
+        self._flag = folder / "slow"
+        self.variables = {
+            "LD_PRELOAD": str(library), "SLOW_WHILE": str(self._flag), "SLOW_MS": str(delay_ms)}
+
+    def begin(self) -> None:
+        self._flag.touch()
+
+    def end(self) -> None:
+        self._flag.unlink()
 
     def slow_down(self, seconds: float) -> None:
-        self._flag.touch()
+        self.begin()
         time.sleep(seconds)
-        self._flag.unlink()
+        self.end()

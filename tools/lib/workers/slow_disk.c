@@ -1,10 +1,12 @@
-// Preloaded into a server: each fsync takes 1.5 s while the file that SLOW_WHILE names exists.
+// Preloaded into a server: while the file that SLOW_WHILE names exists, each fsync takes SLOW_MS
+// milliseconds longer, or else 1.5 s.
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
 static int slowly(long call, int descriptor) {
-    if (access(getenv("SLOW_WHILE"), F_OK) == 0) usleep(1500000);
+    const char *ms = getenv("SLOW_MS");
+    if (access(getenv("SLOW_WHILE"), F_OK) == 0) usleep(1000 * (ms ? atoi(ms) : 1500));
     return syscall(call, descriptor);
 }
 
