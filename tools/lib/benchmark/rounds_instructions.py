@@ -27,8 +27,10 @@ AFTERMATH_SLOWDOWN = 2
 NOTICES_SECONDS = 0.03
 DECISIONS_SECONDS = 0.6
 IDLE_SECONDS = 1.5
+# A new cluster first compares its replicas, which would be taken for idle cost.
+QUIET_AFTER_SECONDS = 9
 # Reads are cheap, so they need a longer series to outweigh the idle cost.
-READS = 3 * KEYS
+READS = 10 * KEYS
 
 
 class Cost(NamedTuple):
@@ -120,7 +122,10 @@ class Meter:
             if re.search(r"fn=epoll_p?wait", text):
                 loops[path] = sum(map(int, re.findall(r"^totals: (\d+)", text, re.MULTILINE)))
         if loops:
-            max(loops, key=loops.__getitem__).replace(self._profiles / f"{label}.{node.name}")
+            busiest = max(loops, key=loops.__getitem__).read_text()
+            # callgrind_annotate would take a call from before `begin` for the caller's own cost.
+            profile = busiest.replace("\ncalls=0 ", "\ncalls=1 ")
+            (self._profiles / f"{label}.{node.name}").write_text(profile)
         for path in dumps:
             path.unlink(missing_ok=True)
         return sum(loops.values())
@@ -147,6 +152,7 @@ def measure(build: Build, rounds: int) -> dict[str, Cost]:
             node.program, node.launcher = program, counting.Counter.PREFIX
             node.variables = clock.variables | {"LD_PRELOAD": preloaded}
         start(nodes)
+        time.sleep(QUIET_AFTER_SECONDS)
         clock.slow_down(SLOWDOWN)
         with Client(nodes[0]) as client:
             warm_up(client)
