@@ -57,7 +57,12 @@ public enum InjectedBug: CaseIterable, Sendable {
     case mergesOnAcceptance, ignoresPromises, forgetsPromises, skipsAdoption, readsPassIntents
     case directBesideIntent, retryRepliesAtOnce, forgetsAcceptances, keepsStaleGrants
     case storesIntentsWithoutLocks, skipsLockConfirmation
-    case bypassesSlowDecisions, locksDifferingCopy, acknowledgesMissingIntent
+    case bypassesSlowDecisions, locksDifferingCopy, showsUnrecordedExpiry
+    case adoptsLowest, coordinatorSkipsPromise, firstAttemptIgnoresReceipt,
+        acceptsDuplicateProposals
+    case acceptsWithoutBase, purgesReceipts, directAfterDrop, forgetsDrops, keepsRoundsAfterRestart
+    case preparesBelowPromise, preparesBesideIntent, directReadsGetNoIntent, directIgnoresOwnCopy
+    case readsPassWriteLocks
     case indexesMissMerges, indexesOutliveStreams, backfillsOverStores, queriesOneReplica
     case comparesOnlyMatches, keepsBestBeforeChecking, indexesIncrementsByValue, indexesLate
     case replacesDocuments, buriesByRumour

@@ -86,7 +86,7 @@ public struct ReadQuorum: Sendable {
     private var pending = PlaceSet()
     private var repairing = PlaceSet()
     /// Who has answered; while settling, who holds the merged object.
-    private var counted: PlaceSet
+    public private(set) var counted: PlaceSet
 
     /// - Parameter own: the coordinator's place; its copy is there without asking.
     /// - Parameter order: whom to ask, in this order.

@@ -1,17 +1,16 @@
 public import MartletEssentials
 
-/// The same request about many keys. From feature level 5 on.
+/// The same request about many keys, which only release 0.4.0 sends.
 ///
-/// A replica serves each key at once or declines it, and the sender then repeats the request for
-/// that key alone. It declines the keys that are not in the shard of the first.
+/// A replica declines each key, and the sender then repeats the request for that key alone.
 public struct KeyBatch: Sendable, Equatable {
     /// Times are by the receiver's monotonic clock.
     public enum Action: Sendable, Equatable {
         /// Confirm that each copy has the item's fingerprint, and has not changed since that time.
         case check(sinceNs: UInt64)
         /// Lock each key that is free, if its copy has the item's fingerprint. The time is no later
-        /// than the round's start. Each lock is a promise of the ballot, unless that is zero.
-        case lock(TransactionClaim, sinceNs: UInt64, Ballot = .zero)
+        /// than the round's start.
+        case lock(TransactionClaim, sinceNs: UInt64)
         /// Store each item's record as an intent, beside its lock.
         case prepare(TransactionID, wantsDurability: Bool)
         /// Merge each key's intent, and release its lock.
@@ -40,8 +39,7 @@ public struct KeyBatch: Sendable, Equatable {
         (self.action, self.items) = (action, items)
     }
 
-    // On the wire. Never reorder or reuse. A byte for the action (1 to 4; 5 is a lock with a
-    // ballot) and its fields, the
+    // On the wire. Never reorder or reuse. A byte for the action (1 to 4) and its fields, the
     // number of items less one (a byte), and each item's key. A check or lock adds the item's
     // fingerprint (u64), and a prepare its record.
     func encode(into bytes: inout [UInt8]) {
@@ -49,11 +47,10 @@ public struct KeyBatch: Sendable, Equatable {
         case .check(let sinceNs):
             bytes.append(1)
             bytes.appendLittleEndian(sinceNs)
-        case .lock(let claim, let sinceNs, let ballot):
-            bytes.append(ballot.isZero ? 2 : 5)
+        case .lock(let claim, let sinceNs):
+            bytes.append(2)
             claim.encode(into: &bytes)
             bytes.appendLittleEndian(sinceNs)
-            if !ballot.isZero { ballot.encode(into: &bytes) }
         case .prepare(let id, let wantsDurability):
             bytes.append(3)
             id.encode(into: &bytes)
@@ -84,10 +81,6 @@ public struct KeyBatch: Sendable, Equatable {
                 .prepare(try TransactionID(from: &reader), wantsDurability: try reader.readFlag())
             case 4:
                 .commit(try TransactionID(from: &reader), wantsDurability: try reader.readFlag())
-            case 5:
-                .lock(
-                    try TransactionClaim(from: &reader), sinceNs: try reader.readLittleEndian(),
-                    try Ballot(from: &reader))
             default: throw .invalid("action of a batch")
             }
         let count = Int(try reader.readByte()) + 1

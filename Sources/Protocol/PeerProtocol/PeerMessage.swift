@@ -11,11 +11,12 @@ public import MartletEssentials
 public enum PeerMessage: Sendable, Equatable {
     /// Merge this object; answer `wrote`, or, where the sender wants to hear of it and the result
     /// has more than it has sent, `wroteBeside`. With `usesReserve`, from feature level 4 on, a
-    /// replica takes it even below its disk floor.
+    /// replica takes it even below its disk floor. `isChosen`, from level 6 on, says that a
+    /// majority has stored it as an intent.
     case write(
         id: UInt64, key: PeerKey, wantsDurability: Bool, record: [UInt8],
         patienceMs: UInt32 = unlimitedPatienceMs, wantsUncovered: Bool = false,
-        usesReserve: Bool = false)
+        usesReserve: Bool = false, isChosen: Bool = false)
     /// Keep this object for `target`, which cannot be reached and is to get it later; answer
     /// `wrote`.
     case hint(
@@ -115,7 +116,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// The number under which an answer is awaited; nil for messages that want none.
     public var requestID: UInt64? {
         switch self {
-        case .write(let id, _, _, _, _, _, _), .check(let id, _, _, _, _),
+        case .write(let id, _, _, _, _, _, _, _), .check(let id, _, _, _, _),
             .forward(let id, _, _), .hint(let id, _, _, _, _), .handoff(let id, _),
             .tree(let id, _), .propose(let id, _, _), .inquiry(let id, _), .probe(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _),
@@ -131,7 +132,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// How long the sender waits for the answer, from the request's arrival on; 0: no longer.
     public var patienceMs: UInt32 {
         switch self {
-        case .write(_, _, _, _, let patienceMs, _, _), .check(_, _, _, let patienceMs, _),
+        case .write(_, _, _, _, let patienceMs, _, _, _), .check(_, _, _, let patienceMs, _),
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
@@ -152,11 +153,12 @@ public enum PeerMessage: Sendable, Equatable {
         let left = UInt32(clamping: UInt64(patienceMs) - min(ms, UInt64(patienceMs)))
         switch self {
         case .write(
-            let id, let key, let wantsDurability, let record, _, let wantsUncovered, let usesReserve
-        ):
+            let id, let key, let wantsDurability, let record, _, let wantsUncovered,
+            let usesReserve, let isChosen):
             return .write(
                 id: id, key: key, wantsDurability: wantsDurability, record: record,
-                patienceMs: left, wantsUncovered: wantsUncovered, usesReserve: usesReserve)
+                patienceMs: left, wantsUncovered: wantsUncovered, usesReserve: usesReserve,
+                isChosen: isChosen)
         case .check(let id, let key, let fingerprint, _, let sinceNs):
             return .check(
                 id: id, key: key, fingerprint: fingerprint, patienceMs: left, sinceNs: sinceNs)

@@ -20,6 +20,9 @@ public struct ProposedWrite: Sendable, Equatable {
     public var keepsLock = false
     /// Nil at feature level 5, where a replica merges what it accepts.
     public var terms: ProposalTerms?
+    /// Set if the record is a transaction's, which only its decision can choose. `lock` is then the
+    /// lock that it asks for. From feature level 6 on.
+    public var prepare: DirectPrepare?
 
     public init(record: [UInt8], timeoutMs: UInt32, sequence: UInt64) {
         (self.record, self.timeoutMs, self.sequence) = (record, timeoutMs, sequence)
@@ -27,13 +30,14 @@ public struct ProposedWrite: Sendable, Equatable {
 
     // On the wire: the timeout, the sequence number and the lock (varints), a byte of flags in the
     // order of their properties, and the record. With the flags 32, and 64 if it is direct, the
-    // ballot, the scope (a byte) and the base follow. Otherwise a count of receipts does, which
-    // only release 0.4.0 sends and uses.
+    // ballot, the scope (a byte) and the base follow, and with 128 too the claim and the digest
+    // (u64). Otherwise a count of receipts does, which only release 0.4.0 sends and uses.
 
     func encode(into bytes: inout [UInt8]) {
+        let kind: UInt8 = terms.map { prepare != nil ? 224 : $0.isDirect ? 96 : 32 } ?? 0
         let flags: UInt8 =
             (wantsDurability ? 1 : 0) | (usesReserve ? 2 : 0) | (needsLock ? 4 : 0)
-            | (isResent ? 8 : 0) | (keepsLock ? 16 : 0) | (terms.map { $0.isDirect ? 96 : 32 } ?? 0)
+            | (isResent ? 8 : 0) | (keepsLock ? 16 : 0) | kind
         let (timeoutMs, sequence, lock, size) = (timeoutMs, sequence, lock, record.count)
         bytes.append(addingCapacity: 1 + 4 * UInt64.varintSizeMax) { out in
             out.appendVarint(UInt64(timeoutMs))
@@ -47,6 +51,9 @@ public struct ProposedWrite: Sendable, Equatable {
         terms.ballot.encode(into: &bytes)
         bytes.append(terms.scope)
         terms.base.encode(into: &bytes)
+        guard let prepare else { return }
+        prepare.claim.encode(into: &bytes)
+        bytes.appendLittleEndian(prepare.fingerprint)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -57,7 +64,7 @@ public struct ProposedWrite: Sendable, Equatable {
         sequence = try reader.readVarint()
         lock = try reader.readVarint()
         let flags = try reader.readByte()
-        guard flags < 64 || flags & 0xE0 == 96 else { throw .invalid("flags") }
+        guard flags < 64 || flags & 96 == 96 else { throw .invalid("flags") }
         (wantsDurability, usesReserve) = (flags & 1 != 0, flags & 2 != 0)
         (needsLock, isResent, keepsLock) = (flags & 4 != 0, flags & 8 != 0, flags & 16 != 0)
         record = try reader.readSized()
@@ -68,9 +75,22 @@ public struct ProposedWrite: Sendable, Equatable {
         terms = ProposalTerms(
             ballot: try Ballot(from: &reader), scope: try reader.readByte(),
             base: try Ballot(from: &reader), isDirect: flags & 64 != 0)
+        guard flags & 128 != 0 else { return }
+        prepare = DirectPrepare(
+            claim: try TransactionClaim(from: &reader), fingerprint: try reader.readLittleEndian())
     }
 }
 
+/// What a transaction's intent carries if no locking round has come before it.
+public struct DirectPrepare: Sendable, Equatable {
+    public let claim: TransactionClaim
+    /// The digest of the copy on which its commands have run.
+    public let fingerprint: UInt64
+
+    public init(claim: TransactionClaim, fingerprint: UInt64) {
+        (self.claim, self.fingerprint) = (claim, fingerprint)
+    }
+}
 /// The response to a check or a lock of a replica that has more to show than its copy.
 public struct ShownCopy: Sendable, Equatable {
     /// What it has promised instead of the lock's ballot, which was too low; otherwise zero.

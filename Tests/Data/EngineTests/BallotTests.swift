@@ -30,7 +30,8 @@ private enum CounterExamples {
         (.directBesideIntent, directProposalAfterLostNotice),
         (.retryRepliesAtOnce, { try lateFirstAttempt(of: "LPOP k", releases: false) }),
         (.ignoresReleases, { try lateFirstAttempt(of: "LPOP k", releases: true) }),
-        (.keepsStaleGrants, raisedBallot),
+        (.firstAttemptIgnoresReceipt, { try lateFirstAttempt(of: "LPOP k", releases: false) }),
+        (.keepsStaleGrants, raisedBallot), (.purgesReceipts, purgeBeforeRetry),
     ]
 
     /// Node 2 accepts node 1's proposal, which a majority without node 2 then rules out.
@@ -112,6 +113,19 @@ private enum CounterExamples {
         return try stage.ask("LLEN k", at: origin) == "1"
     }
 
+    /// A pop has emptied its list, and its node has yet to learn that. Returns whether a purge has
+    /// to wait.
+    static func purgeBeforeRetry() throws -> Bool {
+        let stage = try StagedCluster(nodes: 4)
+        let replicas = stage.test.replicas("k")
+        let origin = stage.nodes.filter { !replicas.contains($0) }[0]
+        try stage.test.ask("RPUSH k job", at: origin)
+        stage.hold(from: replicas, to: [origin])
+        try stage.send("LPOP k", at: origin)
+        let position = ObjectKey(Array("k".utf8)).position
+        return try stage.test.plane(origin).coordination.isWriting(
+            in: position...position, startedNs: .max - 1)
+    }
     static func raisedBallot() throws -> Bool {
         let stage = try StagedCluster(nodes: 5, n: 5)
         try stage.send("SET k 0", at: 1)

@@ -62,9 +62,11 @@ import Testing
 
     /// Crashes the node once it has acknowledged the intents of node 1's transaction.
     private func crashWithIntents(_ node: Int, in test: SessionCluster) throws {
+        let proposals = try test.plane(1).counters.proposals
         for _ in 0..<1000
         where try test.cluster[node].disk.intents.isEmpty
-            || test.plane(1).coordination.participant.intentRounds.count > 0
+            || test.plane(1).coordination.participant.preparations.count > 0
+                && test.plane(1).counters.proposals == proposals
         {
             test.cluster.wait(ms: 1)
         }
@@ -103,7 +105,7 @@ import Testing
         test.cluster.wait(ms: 3000)
         test.cluster.start(3)
         test.cluster.wait(ms: 3000)
-        try #require(test.plane(3).coordination.lockService.intents.hasDropped)
+        #expect(try !test.plane(3).coordination.locks.intents.hasDropped)
         #expect(try test.ask("CONSISTENCY R 3; LLEN k1") == .integer(1))
         #expect(try test.ask("CONSISTENCY R 3; LPOP k2") == .bulk("b"))
     }
@@ -132,7 +134,7 @@ import Testing
         try test.send("MSET \(first) 1 \(other) 1", at: down[0])
         for _ in 0..<1000
         where try !up.allSatisfy({
-            try test.plane($0).coordination.lockService.intents.contains(
+            try test.plane($0).coordination.locks.intents.contains(
                 ObjectKey(Array(other.utf8)))
         }) {
             test.cluster.wait(ms: 1)

@@ -52,8 +52,8 @@ import Testing
     private mutating func makeCoordination() -> Coordination {
         var coordination = Coordination(context)
         for node in context.routing.members {
-            coordination.noteLinkOpened(to: node, &context)
-            coordination.noteClock(of: node, remoteNs: 5, atNs: context.now.monotonicNs)
+            coordination.noteLinkOpened(to: node, &store, &context)
+            context.peerClocks.note(node, remoteNs: 5, atNs: context.now.monotonicNs)
         }
         return coordination
     }
@@ -124,9 +124,9 @@ import Testing
         coordination.receive(request(.get, on: key), &store, &context)
         try #require(sent.count == 1)
         let id = try #require(sent[0].message.requestID)
-        coordination.noteRead(id, .failed, from: sent[0].to, &store, &context)
+        coordination.noteFailure(of: id, at: sent[0].to, nil, &store, &context)
         try #require(sent.map(\.to).sorted() == peers.sorted())
-        coordination.noteRead(id, .same, from: sent[1].to, &store, &context)
+        coordination.noteResponse(.same(id: id), from: sent[1].to, &store, &context)
         #expect(replies == [.null])
         #expect(coordination.leftovers == [])
     }

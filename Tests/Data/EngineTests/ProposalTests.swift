@@ -32,7 +32,7 @@ private enum CounterExamples {
         (.proposesAfterReads, delayedCommit),
         (.storesIntentsWithoutLocks, updateAfterLostLocks),
         (.skipsLockConfirmation, readAfterLostLocks),
-        (.bypassesSlowDecisions, slowDecision),
+        (.bypassesSlowDecisions, slowDecision), (.showsUnrecordedExpiry, delayedPersist),
     ]
 
     // MARK: One key
@@ -225,6 +225,18 @@ private enum CounterExamples {
         return (stage, try stage.test.replies(client)[0].strings)
     }
 
+    static func delayedPersist() throws -> Bool {
+        let stage = try StagedCluster()
+        try stage.send("SET k v PX 300", at: 1)
+        stage.cluster.wait(ms: 200)
+        stage.hold(from: [1], to: [2, 3])
+        try stage.send("PERSIST k", at: 1)
+        stage.cluster.wait(ms: 200)
+        let before = try stage.ask("EXISTS k", at: 2)
+        stage.releaseAll()
+        stage.cluster.wait(ms: 3000)
+        return try stage.ask("EXISTS k", at: 2) == before
+    }
     static func updateAfterLostLocks() throws -> Bool {
         let (stage, _) = try interrupt("[GET a, SLEEP 900, SET a $0+1, SET b 0]", by: "SET a 20")
         return try stage.ask("GET a", at: 3) == "21"
@@ -243,7 +255,7 @@ private enum CounterExamples {
         let slow = (1...5).filter { !up.contains($0) }
         try test.send("MSET \(decisive) 1 k0 1", at: slow[0])
         for _ in 0..<1000
-        where try !test.plane(up[0]).coordination.lockService.intents.contains(key) {
+        where try !test.plane(up[0]).coordination.locks.intents.contains(key) {
             test.cluster.wait(ms: 1)
         }
         for node in slow { test.cluster.pause(node) }
@@ -471,7 +483,7 @@ private enum CounterExamples {
         stage.cluster.wait(ms: 10)
         stage.cluster.releaseDisk(node)
         stage.cluster.wait(ms: 5000)
-        #expect(try stage.reply(client)?.contains("is committed") == true)
+        #expect(try stage.reply(client) == "OK")
         #expect(stage.cluster[node].disk.records[ObjectKey(Array("s2".utf8))] != nil)
     }
 

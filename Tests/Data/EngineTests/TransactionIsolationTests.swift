@@ -98,6 +98,21 @@ import Testing
         #expect(try test.ask("EXISTS ka kb") == .integer(0))
     }
 
+    @Test(
+        arguments: [
+            "SET k v PX 100", "SET k 1 PX 100; INCR k", "SADD k a; PEXPIRE k 100",
+            "RPUSH k a; PEXPIRE k 100",
+            "HSET k a 1; HPEXPIRE k 100 FIELDS 1 a",
+        ], [false, true])
+    func `one write records an expiry`(setUp: String, isReplicaDown: Bool) throws {
+        let test = try SessionCluster()
+        if isReplicaDown { test.cluster.crash(3, losesPower: false) }
+        try test.ask(setUp)
+        test.cluster.wait(ms: 120)
+        let before = try test.plane(1).context.counters.proposals
+        #expect(try test.ask("EXISTS k; EXISTS k") == .integer(0))
+        #expect(try test.plane(1).context.counters.proposals <= before + 1)
+    }
     @Test func `a transaction reads a key whose expired value one replica has dropped`() throws {
         let test = try SessionCluster()
         try test.ask("SET ka v PX 100; SET kb v PX 100")

@@ -28,12 +28,21 @@ import Testing
             of: partition, in: Partitioning(count: 64), layout,
             by: PlacementView(epoch: 1, fence: 1), for: own, isUnverified: false)
         var votes = Votes(
-            replicas, locked: PlaceSet(first: 2).union(PlaceSet(3)), needsLock: false)
+            among: replicas, locked: PlaceSet(first: 2).union(PlaceSet(3)), needsLock: false)
         votes.noteSent(to: votes.targets(among: PlaceSet(first: 4).subtracting(PlaceSet(0))))
         votes.noteAccepted(by: 1, isDurable: false)
         votes.noteFailure(at: 2, .locked)
         #expect(votes.verdict == .open)
         votes.noteFailure(at: 3, refusal)
         #expect(votes.verdict == (isChosen ? .chosen : .open))
+    }
+}
+
+extension Votes {
+    fileprivate init(
+        among replicas: ReplicaSet, locked: PlaceSet, needsLock: Bool, storesOwn: Bool = false
+    ) {
+        self.init(replicas)
+        begin(locked: locked, needsLock: needsLock, storesOwn: storesOwn)
     }
 }

@@ -64,6 +64,9 @@ enum PeerSamples {
             true, true, true, true
         )
         (full.keepsLock, receipted.receiptWindowMs) = (true, 750)
+        var prepared = plain
+        prepared.terms = ProposalTerms(ballot: ballot, scope: 1, base: ballot, isDirect: true)
+        prepared.prepare = DirectPrepare(claim: claim, fingerprint: 9)
         let intent = AcceptedProposal(ballot: ballot, scope: 1, record: [4])
         return [
             .propose(id: 1, key: key, plain), .propose(id: 2, key: key, full),
@@ -73,8 +76,7 @@ enum PeerSamples {
             .inquiry(id: 6, key: key), .chosen(key, ballot), .outbid(id: 8, ballot),
             .shown(id: 9, ShownCopy(raised: ballot, intent: nil, record: nil)),
             .shown(id: 9, ShownCopy(raised: .zero, intent: intent, record: [])),
-            .batch(
-                id: 10, KeyBatch(.lock(claim, sinceNs: 8, ballot), [.init(key, fingerprint: 9)])),
+            .propose(id: 10, key: key, prepared),
         ]
             + [nil, claim].map {
                 .lock(

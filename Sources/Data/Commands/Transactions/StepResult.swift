@@ -21,9 +21,10 @@ extension StepSuccess {
 /// Steps are forwarded like commands, so their results travel as replies. Only this file and
 /// `StepFailure` know those forms.
 ///
-///     begin             OK
+///     begin             OK, or null if it is direct
 ///     run               [reply, flags], followed by growth and 0 or 1 if the step uses the reserve
-///     prepare           null, the record, or 0; inside an array once the replicas have confirmed
+///     prepare           null, the record, or 0; inside an array once the replicas have
+///                       confirmed, and there followed by 1 if they are its quorum
 ///     commit            1, 0 or -1
 ///     release           1 or 0
 ///     commitTogether    OK or null
@@ -33,10 +34,11 @@ extension StepSuccess {
 public enum StepResult {
     public enum Begin: StepSuccess {
         case locked
+        /// It has only its coordinator's lock, and may have an outdated copy.
+        case direct
 
-        public init(success _: Reply) { self = .locked }
-
-        public var reply: Reply { .ok }
+        public init(success reply: Reply) { self = reply == .null ? .direct : .locked }
+        public var reply: Reply { self == .locked ? .ok : .null }
     }
 
     public struct Run: StepSuccess {
@@ -104,6 +106,8 @@ public enum StepResult {
         /// Whether the replicas have confirmed the lock, and stored any writes as an intent.
         /// Otherwise the commit record must hold the writes.
         public let isReplicated: Bool
+        /// Whether those intents and the decision are all that the write's quorum asks for.
+        public var isQuorum = false
 
         public init(_ writes: Writes, isReplicated: Bool = false) {
             (self.writes, self.isReplicated) = (writes, isReplicated)
@@ -121,6 +125,7 @@ public enum StepResult {
             } else {
                 self.init(.none, isReplicated: isReplicated)
             }
+            if case .array(let parts) = reply { isQuorum = parts.count > 1 }
         }
 
         public var reply: Reply {
@@ -130,7 +135,7 @@ public enum StepResult {
                 case .record(let record): .bulk(record)
                 case .tooLarge: .integer(0)
                 }
-            return isReplicated ? .array([inner]) : inner
+            return isReplicated ? .array(isQuorum ? [inner, .integer(1)] : [inner]) : inner
         }
     }
 

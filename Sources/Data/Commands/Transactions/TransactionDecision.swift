@@ -30,8 +30,8 @@ public enum TransactionDecision {
     private static let intentLifetimeMs: UInt64 = 400 * 86_400_000
     private static let (commitTag, abortTag) = (UInt8(ascii: "c"), UInt8(ascii: "a"))
 
-    /// The arguments are the key, the ID, and the commit record if that is proposed. The reply is a
-    /// `StepResult.Decision`.
+    /// The arguments are the key, the ID, the commit record if that is proposed, and the IDs whose
+    /// commit records go with that. The reply is a `StepResult.Decision`.
     static let spec = CommandSpec(
         "martlet.decide", arity: -3, group: .martlet, since: "0.2.0", flags: [.write],
         categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .access, .update])],
@@ -43,6 +43,9 @@ public enum TransactionDecision {
             [commitTag] + arguments.argument(2), [abortTag] + arguments.argument(2)
         )
         let proposal = arguments.argumentCount > 3 ? arguments.argument(3) : nil
+        let finished = (4..<max(4, arguments.argumentCount)).map {
+            [commitTag] + arguments.argument($0)
+        }
         var reader = ByteReader(arguments.argument(2))
         let keptMs =
             (try? TransactionID(from: &reader))?.usesIntents == true ? intentLifetimeMs : lifetimeMs
@@ -64,13 +67,19 @@ public enum TransactionDecision {
                 proposal == nil ? abort : commit, value: proposal ?? [],
                 deadline: .set(input.nowMs + keptMs))
             let made: StepResult.Decision = proposal == nil ? .aborted : .accepted
-            return Outcome(made.reply, .edit(.hash([edit])))
+            let removals = finished.filter { hash.field(named: $0) != nil }.map {
+                HashEdit.remove($0)
+            }
+            return Outcome(made.reply, .edit(.hash([edit] + removals)))
         }
     }
 
     /// - Parameter writes: nil to propose an abort.
-    public static func propose(_ writes: [Write]?, for id: TransactionID) -> KeyRequest {
-        let arguments = [name(of: id)] + (writes.map { [encode($0)] } ?? [])
+    /// - Parameter finished: those of the same hash that a commit forgets. From feature level 6 on.
+    public static func propose(
+        _ writes: [Write]?, for id: TransactionID, forgetting finished: [TransactionID] = []
+    ) -> KeyRequest {
+        let arguments = [name(of: id)] + (writes.map { [encode($0)] + finished.map(name) } ?? [])
         return request(
             Operation("martlet.decide", arguments: arguments), on: key(of: id))
     }

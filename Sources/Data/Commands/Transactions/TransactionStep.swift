@@ -30,6 +30,15 @@ public final class TransactionStep: Sendable, Equatable {
         case commitTogether([ObjectKey])
     }
 
+    /// How an attempt commits if its branches may skip their locking rounds. From feature level 6
+    /// on.
+    public enum Directness: UInt8, Sendable {
+        case none
+        /// Every key gets an intent, also if it was only read.
+        case prepare
+        /// A key's write is a direct proposal, if it depends on no other key.
+        case propose
+    }
     /// Another transaction has the key.
     public static let busy = Reply.error("TXBUSY", .notDone, "another transaction has the key")
     /// The coordinator has no branch: its lease has ended, or another node had it.
@@ -62,6 +71,8 @@ public final class TransactionStep: Sendable, Equatable {
     /// Whether a `prepare` of a branch without writes waits until the regions that a write would
     /// need have what the branch has read.
     public let confirms: Bool
+    /// For a `begin` and a `prepare`.
+    public let direct: Directness
     /// The transaction's clock, for a `run`; otherwise 0.
     public let nowMs: UInt64
     public let payloadSize: Int
@@ -79,8 +90,9 @@ public final class TransactionStep: Sendable, Equatable {
 
     public init(
         _ id: TransactionID, _ kind: Kind, usesReserve: Bool = false, validates: Bool = false,
-        confirms: Bool = false, nowMs: UInt64 = 0
+        confirms: Bool = false, direct: Directness = .none, nowMs: UInt64 = 0
     ) {
+        self.direct = direct
         self.validates = validates
         self.confirms = confirms
         self.nowMs = nowMs
@@ -123,7 +135,7 @@ public final class TransactionStep: Sendable, Equatable {
         self.init(
             id, kind, usesReserve: number == 2 && flags & 1 != 0,
             validates: number == 5 && flags & 2 != 0, confirms: number == 3 && flags & 1 != 0,
-            nowMs: nowMs ?? 0)
+            direct: Directness(rawValue: flags >> 2) ?? .none, nowMs: nowMs ?? 0)
     }
 
     var access: Operation.Kind { if case .begin = kind { .readModifyWrite } else { .blindWrite } }
@@ -145,7 +157,7 @@ public final class TransactionStep: Sendable, Equatable {
         var head: [UInt8] = []
         head.reserveCapacity(32)
         id.encode(into: &head)
-        head += [number, flags]
+        head += [number, flags | direct.rawValue << 2]
         head.appendLittleEndian(leaseMs)
         if nowMs != 0 { head.appendVarint(nowMs) }
         return [Array(Self.spec.name.utf8), key, head] + rest

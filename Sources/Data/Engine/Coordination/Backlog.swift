@@ -43,9 +43,10 @@ extension Coordination {
         for (id, sequence) in queues.takeDueTimers(nowNs: nowNs) {
             backlog.items.append(.timer(id, sequence: sequence))
         }
-        for id in reads.hedgeTimes.advance(toNs: nowNs) { addToBacklog(.slow(id)) }
-        for id in reads.deadlines.advance(toNs: nowNs) { addToBacklog(.due(id)) }
-        for id in writes.deadlines.advance(toNs: nowNs) { addToBacklog(.due(id)) }
+        let (slow, late) = reads.takeDue(nowNs: nowNs)
+        for id in slow { addToBacklog(.slow(id)) }
+        for id in late { addToBacklog(.due(id)) }
+        for id in writes.takeDue(nowNs: nowNs) { addToBacklog(.due(id)) }
         for id in forwarding.hedgeTimes.advance(toNs: nowNs) { addToBacklog(.slow(id)) }
         drainBacklog(&store, &context)
     }
@@ -54,19 +55,33 @@ extension Coordination {
     mutating func noteLost(
         _ node: NodeNumber, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        dissolveBatches(failedAt: node, &store, &context)
-        dropLocks(of: node, &store, &context)
+        context.lostNs[node] = context.now.monotonicNs
+        stalledPeers.remove(node, &context)
+        logs.expireLocks { $0.driver == node }
+        participant.dropBranches(ofDrivers: { $0 == node }, &locks, &store, &context)
+        participant.preparations.noteLost(node, &replies, &context)
+        locks.dropLocks(of: node, &context)
         let ids =
             reads.rounds.ids.filter { reads.rounds[$0]?.awaitedNodes.contains(node) == true }
             + writes.rounds.ids.filter { id in writes.rounds.look(id) { $0?.awaits(node) == true } }
             + forwarding.requests.ids.filter { forwarding.requests[$0]?.awaits(node) == true }
-        for id in participant.intentRounds.ids {
-            participant.noteIntent(id, isStored: false, by: node, &replies, &context)
-        }
         for id in ids { backlog.items.append(.lost(id, by: node)) }
         drainBacklog(&store, &context)
     }
 
+    /// Fails a request to a node that has become unreachable, unless it goes on waiting.
+    private mutating func noteLost(
+        request id: UInt64, at node: NodeNumber, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        let request = SuspendedRequests.Request(id: id, node: node)
+        guard !keepsWaiting(id, for: node, &context) else {
+            return suspended.add(request, isLost: !context.routing.state(of: node).isLinked)
+        }
+        suspended.remove(request)
+        if FlightKind(of: id) == .read { reads.noteLostReplica(of: id) }
+        noteFailure(of: id, at: node, nil, &store, &context)
+    }
     @inline(__always)
     private mutating func addToBacklog(_ item: Backlog.Item) {
         if isPending(item) { backlog.items.append(item) }
@@ -92,11 +107,17 @@ extension Coordination {
             case .timer(let id, _): expire(id, &store, &context)
             case .slow(let id) where FlightKind(of: id) == .forward:
                 forwarding.hedgeForward(id, &logs, &queues, &context)
-            case .slow(let id): wakeRead(id, isSlow: true, &store, &context)
-            case .due(let id) where FlightKind(of: id) == .write: wakeWrite(id, &store, &context)
-            case .due(let id): wakeRead(id, isSlow: false, &store, &context)
+            case .slow(let id):
+                conclude(reads.wake(id, isSlow: true, &store, &context), &store, &context)
+            case .due(let id) where FlightKind(of: id) == .write:
+                guard !writes.wake(id, &replies, &store, &context),
+                    let index = proposer.index(of: id, &writes)
+                else { continue }
+                conclude(proposer.abandon(index, &writes, &replies, &store, &context), &context)
+            case .due(let id):
+                conclude(reads.wake(id, isSlow: false, &store, &context), &store, &context)
             case .lost(let id, let node): noteLost(request: id, at: node, &store, &context)
-            case .interrupted(let round): keepHints(of: round, &context)
+            case .interrupted(let round): writes.keepHints(of: round, &context)
             }
         }
         backlog.wakeNs = backlog.items.isEmpty ? .max : context.now.monotonicNs + Backlog.pauseNs

@@ -41,6 +41,7 @@ enum CoordinationError {
         "OVERLOADED", .notDone, "the disk's read latency is too high: retry later")
     static let loopBehind = Reply.error(
         "OVERLOADED", .notDone, "this shard's queueing delay is too high: retry later")
+    static let tooManyIntents = Reply.error("OVERLOADED", .notDone, "too many writes are prepared")
     static let noTurn = Reply.error(
         "OVERLOADED", .notDone, "the command timed out waiting behind commands on large values")
     static let overtaken = Reply.error(

@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletRESP
 internal import MartletRecords
 
@@ -11,13 +12,15 @@ enum CoordinationNotice: Sendable {
     case releaseReceipts(ObjectKey)
     indirect case loggedPopEnded(PendingCommand, Reply?)
     case grantLocks(ObjectKey)
-    case release(HeldLocks, ObjectKey)
+    /// This replica has refused a direct proposal.
+    case collided(ObjectKey)
+    case peerStalled(NodeNumber, owing: UInt64, ObjectKey)
+    indirect case supersede(IncompleteOverwrite)
     /// A transaction has asked for the key's lock.
     case claimArrived(ObjectKey)
     case ownLockGranted(round: UInt64)
-    case ownLockRefused(round: UInt64)
-    /// See `PeerMessage.Refusal.busy`.
-    case ownLockBusy(round: UInt64)
+    /// - Parameter isBusy: see `PeerMessage.Refusal.busy`.
+    case ownLockRefused(round: UInt64, isBusy: Bool = false)
     /// - Parameter write: the write that counts the hint towards its quorum, if any.
     case keepHint(
         ObjectKey, record: [UInt8], target: NodeNumber,
@@ -29,4 +32,13 @@ enum CoordinationNotice: Sendable {
     case ownHintRefused(write: UInt64)
     case loadHints(ObjectKey, load: UInt64)
     case hintsLoaded(load: UInt64, isRefused: Bool)
+}
+
+extension CoordinationNotice {
+    /// How this node remembers that `target` has missed a write.
+    static func hint(of key: ObjectKey, record: [UInt8], for target: NodeNumber) -> Self {
+        !ObjectPatch.isPatch(record)
+            ? .keepHint(key, record: record, target: target, write: nil)
+            : .missedWrite(key, target: target, bytes: record.count)
+    }
 }

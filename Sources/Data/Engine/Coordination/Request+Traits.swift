@@ -6,7 +6,6 @@ internal import MartletPlacement
 internal import MartletRecords
 
 extension Request {
-    @inline(__always) var isTransactionStep: Bool { kind == .begin || kind == .step }
 
     /// When an optimistic read's command began; nil for any other request.
     @inline(__always) var stableSinceNs: UInt64? {
@@ -80,5 +79,28 @@ extension Request {
         case .client, .recovery: true
         case .peer, .probe, .eviction: false
         }
+    }
+}
+
+/// The shard's own requests, whose replies nobody awaits.
+extension Request {
+    static func settlement(of key: ObjectKey, _ context: borrowing ShardContext) -> Request {
+        Request(of: key, Settlement.operation, majorities: [.r, .w], context)
+    }
+
+    /// A read that gives this replica every write which a majority has stored.
+    static func repair(of key: ObjectKey, _ context: borrowing ShardContext) -> Request {
+        Request(of: key, .version, majorities: [.r, .pr], context)
+    }
+
+    private init(
+        of key: ObjectKey, _ operation: Operation, majorities: [Quorums.Name],
+        _ context: borrowing ShardContext
+    ) {
+        var quorums = Quorums()
+        for name in majorities { quorums[name] = .quorum }
+        self.init(
+            origin: .recovery(0), key: key, operation: operation,
+            consistency: context.settings.usualWait.replaced(by: quorums))
     }
 }

@@ -3,7 +3,7 @@ extension DataPlane {
         var state = CutState()
         if context.routing.unverified.unservedCount > 0 {
             state.obstacle = "it has unverified partitions"
-        } else if !coordination.lockService.intents.isEmpty {
+        } else if !coordination.locks.intents.isEmpty {
             state.obstacle = "a prepared transaction is not resolved"
         } else if store.acceptor.hasOverdue {
             state.obstacle = "an accepted proposal is not decided"

@@ -26,17 +26,13 @@ extension DataPlane {
         switch message {
         case .write, .check, .lock, .unlock, .chosen, .intent, .propose, .inquiry, .probe,
             .cellsWanted,
-            .forward, .hint, .epochWanted:
+            .forward, .hint, .epochWanted, .batch:
             coordination.serve(message, from: node, link: link, header, &store, &context)
-        case .batch(let id, let batch):
-            prefetch(batch)
-            let requester = PeerRequester(node: node, link: link, id: id, header: header)
-            coordination.serve(batch, requester, &store, &context)
         case .wait(let message):
             blocking.receive(message, from: node, link: link, &store, &context)
         case .bound(let message): eviction.receive(message, from: node, &context)
         case .log(let message):
-            coordination.receiveLogMessage(
+            coordination.receive(
                 message, from: node, link: link, header, &store, &context)
         case .handoff(let id, let entries):
             let requester = PeerRequester(node: node, link: link, id: id, header: header)
@@ -59,11 +55,4 @@ extension DataPlane {
         }
     }
 
-    private mutating func prefetch(_ batch: KeyBatch) {
-        switch batch.action {
-        case .check, .lock, .prepare:
-            prefetch(batch.items.map { .read(Position(rawValue: $0.key.position)) })
-        case .commit: prefetch(batch.items.map { .write(Position(rawValue: $0.key.position)) })
-        }
-    }
 }

@@ -22,7 +22,7 @@ extension DataPlane {
         guard context.routing.regions.areSeveral else { return reach }
         var request = Request(
             origin: .client(0), key: key, operation: .set([]), consistency: consistency)
-        Coordination.adaptToRegions(&request, &context)
+        request.adaptToRegions(&context)
         let replicas = context.routing.replicas(of: key)
         let unreached = context.routing.unreachedPlaces(of: replicas)
         reach.isGlobal = context.routing.regions.reach(of: key).region == nil
@@ -30,7 +30,7 @@ extension DataPlane {
         reach.isCutOff =
             request.lacksRegion(of: replicas, context)
             || reach.isGlobal && request.writeShortfall(replicas, unreached, fallbacks: 0) != nil
-        if reach.isCutOff, Coordination.awaitsSilentReplicas(request, replicas, &context) {
+        if reach.isCutOff, request.awaitsSilentReplicas(replicas, &context) {
             reach.isCutOff = false
         }
         return reach
@@ -38,15 +38,15 @@ extension DataPlane {
 
     /// Whether the message is a write to another region for which no reply waits.
     public func isAsynchronous(_ message: PeerMessage, to node: NodeNumber) -> Bool {
-        guard case .write(let id, _, _, _, _, _, _) = message,
-            let entry = coordination.remoteWrites[id]
+        guard case .write(let id, _, _, _, _, _, _, _) = message,
+            let entry = coordination.writes.remote[id]
         else { return false }
         return entry.wait == nil && entry.pending.contains(node)
     }
 
     /// Writes to other regions for which no reply waits. Visits every write in flight.
     package var lingeringRemoteWrites: Int {
-        coordination.remoteWrites.undelivered.count { $0.wait == nil }
+        coordination.writes.remote.undelivered.count { $0.wait == nil }
     }
 
     /// One for each member of another region. Visits every write in flight.
@@ -68,7 +68,7 @@ extension DataPlane {
             }
             return backlog
         }
-        for entry in coordination.remoteWrites.undelivered {
+        for entry in coordination.writes.remote.undelivered {
             let ageMs = (now.monotonicNs - min(now.monotonicNs, entry.sentNs)) / 1_000_000
             for index in entry.pending.compactMap(nodes.firstIndex) {
                 backlogs[index].records += 1
@@ -84,7 +84,7 @@ extension PeerMessage {
     /// Whether it carries a key's data for a background job, such as the copy of a collection.
     public var isBackgroundCopy: Bool {
         if case .differs(let id, _) = self { return BackgroundRequestKind(of: id) != nil }
-        if case .write(let id, _, _, _, _, _, _) = self {
+        if case .write(let id, _, _, _, _, _, _, _) = self {
             return BackgroundRequestKind(of: id) != nil
         }
         return false

@@ -57,7 +57,9 @@ extension DataPlane {
             if let report = store.finishAssembly(token, outcome, &context) { finishLoad(report) }
         case .prefetched(let command): coordination.notePrefetched(command, &store, &context)
         case .copyStep(let step): ReplicaService.finish(step, &store, &context)
-        case .precomputed(let result): coordination.notePrecomputed(result, &store, &context)
+        case .precomputed(let result):
+            coordination.precomputations.noteResult(result, &store, &context)
+            coordination.storePrecomputed(&store, &context)
         case .indexed(let chunk): store.finishIndexing(chunk, &context)
         case .released: break
         case .packed, .loaded: maintenance.finishBulk(result, &store, &context)

@@ -114,7 +114,9 @@ extension DataPlane {
     /// The keys with writes in this shard's partition logs or intents, which its store may lack.
     public func loggedKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
         coordination.logs.writtenKeys(in: positions)
-            + store.acceptor.keys.filter { positions.contains($0.position) }
+            + (store.acceptor.keys + coordination.locks.intents.keys).filter {
+                positions.contains($0.position)
+            }
     }
 
     /// What a page of `scan` need not read of this shard's partitions.
@@ -135,9 +137,6 @@ extension DataPlane {
     public mutating func readIsInBackground(_ token: ReadToken) -> Bool {
         token.family == .objects && store.isReadingAhead(token.number)
     }
-
-    /// Whether batches of keys wait for `passEnding`.
-    public mutating func readAwaitsPassEnd() -> Bool { coordination.batchRounds.isDue }
 
     /// When a request or background work next needs `ticked`; .max for never. Read it at the end of
     /// a pass, so that requests answered in time cost no timer.

@@ -15,7 +15,7 @@ extension DataPlane {
         guard topology.epoch > context.routing.epoch, !context.confirmation.isSuspended else {
             return
         }
-        coordination.dissolveBatches(&store, &context)
+
         let split = context.routing.split(by: topology)
         if let split {
             store.split(split, &context)

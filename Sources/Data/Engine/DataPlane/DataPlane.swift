@@ -58,12 +58,12 @@ public struct DataPlane: Sendable {
         case .requested(let request): coordination.receive(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
         case .instructed(.forwardedBlockEnded(let origin, let reply)):
-            coordination.respond(to: origin, reply, &context)
+            coordination.replies.respond(to: origin, reply, &context)
         case .instructed(.transactionRecovered(let id, let outcome)):
             coordination.noteRecovered(id, isResolved: outcome == .resolved, &store, &context)
         case .instructed(.leaseRenewed(let id, let ms)):
             coordination.renewLease(of: id, ms: ms, context.now)
-        case .intentsFound(let records): coordination.lockService.intents.restore(records, &context)
+        case .intentsFound(let records): coordination.locks.intents.restore(records, &context)
         case .ballotsFound(let records): store.acceptor.restore(records, &context)
         case .requestTimeoutChanged(let ms, let stallMs):
             (context.settings.requestTimeoutMs, context.settings.stallMs) = (ms, stallMs)
@@ -82,25 +82,24 @@ public struct DataPlane: Sendable {
             context.batches.noteDurable(batch)
             settleStored()
         case .peerClockReceived(let node, let remoteNs, let atNs):
-            coordination.noteClock(of: node, remoteNs: remoteNs, atNs: atNs)
+            context.peerClocks.note(node, remoteNs: remoteNs, atNs: atNs)
         case .linkOpened(let node):
             context.routing.setReachable(node, true)
             blocking.noteRoutingChange()
-            coordination.noteLinkOpened(to: node, &context)
-            coordination.restartRounds(including: node, &store, &context)
+            context.peerClocks.forget(node)
+            context.slowPeers.forget(node)
+            coordination.noteLinkOpened(to: node, &store, &context)
             maintenance.noteReachable(node, &store, &context)
         case .compareNow(let choice): maintenance.compareNow(choice, now)
         case .peerSupportsTrees(let node, let shards):
             maintenance.noteSupportsTrees(node, shards: shards)
-            let isSame = shards == context.settings.shards
-            coordination.batchRounds.shardCounts[node] = isSame ? nil : max(1, shards)
         case .linkClosed(let node):
             context.routing.setReachable(node, false)
             maintenance.noteLinkClosed(to: node)
-            coordination.noteLinkClosed(to: node)
+            context.peerClocks.forget(node)
             blocking.noteLinkClosed(to: node)
             noteLost(on: node)
-        case .acceptedLinkClosed(let link): coordination.dropLocks(through: link, &store, &context)
+        case .acceptedLinkClosed(let link): coordination.locks.dropLocks(through: link, &context)
         case .connectionRefused(let node):
             context.routing.noteRefusal(by: node)
             coordination.wakeRetries(&context)
@@ -164,7 +163,7 @@ public struct DataPlane: Sendable {
         case .hintLimitsChanged(let bytesMax, let ageMsMax):
             (context.settings.hintBytesMax, context.settings.hintAgeMsMax) = (bytesMax, ageMsMax)
         case .journalLimitChanged(let bytesMax): store.journals.bytesMax = bytesMax
-        case .passEnding: coordination.sendBatches(&store, &context)
+
         case .ticked: tick()
         }
         if context.notices.pending > 0 { deliverNotices() }
@@ -226,22 +225,22 @@ public struct DataPlane: Sendable {
     /// - Parameter add: receives the batch's changes other than the `write` effects.
     public mutating func closeBatch(adding add: (WriteBatch.Change) -> Void) -> UInt64? {
         if context.batches.hasStores { store.finishBatch(adding: add, &context) }
-        coordination.lockService.intents.finishBatch(adding: add)
+        coordination.locks.intents.finishBatch(adding: add)
         return context.batches.close()
     }
 
     /// The prepared writes of a transaction that this shard has stored.
     public func intents(of id: TransactionID) -> [TransactionDecision.Write] {
-        coordination.lockService.intents.writes(of: id)
+        coordination.locks.intents.writes(of: id)
     }
 
     public mutating func takeProposalReports() -> [ProposalReport] {
-        coordination.proposals.reports.isEmpty
-            ? [] : exchange(&coordination.proposals.reports, with: [])
+        coordination.proposer.reports.isEmpty
+            ? [] : exchange(&coordination.proposer.reports, with: [])
     }
 
     /// The transactions whose intents wait for a decision.
-    public var inDoubtCount: Int { coordination.lockService.intents.doubtCount }
+    public var inDoubtCount: Int { coordination.locks.intents.doubtCount }
 
     // MARK: Peer liveness
 

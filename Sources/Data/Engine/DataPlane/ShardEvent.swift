@@ -93,8 +93,6 @@ public enum ShardEvent: Sendable {
     case compareNow(RepairChoice)
     case hintLimitsChanged(bytesMax: Int, ageMsMax: UInt64)
     case journalLimitChanged(bytesMax: Int)
-    /// The pass is about to send its frames, and `readAwaitsPassEnd` is true.
-    case passEnding
     /// Due every `tickMs`, and at `nextWakeNs`.
     case ticked
 }

@@ -409,6 +409,9 @@ struct CacheEntry {
     var hasMergedRemoteValue = false
     /// Whether the object has not been stored again since `trackChanges`.
     var isUnchanged = false
+    /// Whether a majority has durable intents of all that `batch` and other unsynced batches
+    /// change.
+    var isBacked = false
     var isUsedSince = true
     /// Whether it was loaded for background work that has not used it yet.
     var isReadAhead = false
@@ -439,7 +442,7 @@ struct CacheEntry {
         defer {
             object = Object()
             digest = .none
-            isUnchanged = false
+            (isUnchanged, isBacked) = (false, false)
             self.batch = batch
         }
         return (key, digest, object.context.newestEpochMs(of: node))

@@ -1,6 +1,7 @@
 internal import MartletAntiEntropy
 internal import MartletCausality
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletRecords
@@ -60,10 +61,10 @@ struct StagedObject: Sendable {
 /// Writes that are made now and stored later, or never.
 extension ReplicaStore {
     /// Reserves the key's next dots, until `endStaging`.
-    mutating func beginStaging(_ handle: CacheHandle) -> StagedObject {
+    mutating func beginStaging(_ handle: CacheHandle, isProposal: Bool = false) -> StagedObject {
         let staged = withEntry(handle) { StagedObject($0.object, of: &$0) }
         invariant(!stagedKeys.contains(staged.entry.key), "two transactions stage one key")
-        stagedKeys.insert(true, for: staged.entry.key)
+        stagedKeys.insert((true, isProposal), for: staged.entry.key)
         return staged
     }
 
@@ -71,7 +72,27 @@ extension ReplicaStore {
     /// object must then get no more writes.
     @inline(__always)
     func isUndisturbed(_ key: ObjectKey) -> Bool {
-        stagedKeys.index(of: key).map { stagedKeys.values[$0] } ?? false
+        stagedKeys.index(of: key).map { stagedKeys.values[$0].isUndisturbed } ?? false
+    }
+
+    mutating func markProposed(_ key: ObjectKey) {
+        if let index = stagedKeys.index(of: key) { stagedKeys.values[index].isProposed = true }
+    }
+
+    /// Whether this replica counts as accepting a proposal of its own.
+    @inline(__always)
+    func blocksProposals(_ key: ObjectKey) -> Bool {
+        if injected(.acceptsBesideOwnProposal) { return false }
+        return !stagedKeys.isEmpty
+            && stagedKeys.index(of: key).map { stagedKeys.values[$0].isProposed } == true
+    }
+
+    /// Whether the entry is still the staged object's base.
+    @inline(__always)
+    mutating func isUnchanged(since staged: borrowing StagedObject, _ handle: CacheHandle) -> Bool {
+        cache.look(handle) {
+            $0.digest == staged.baseDigest && $0.object.context == staged.base.context
+        }
     }
 
     mutating func stage(
@@ -159,14 +180,11 @@ extension ReplicaStore {
         return staged.isCorrupt ? nil : record
     }
 
-    /// Whether the entry is still the staged object's base, so that `commit` needs no merge.
+    /// Whether `commit` needs no merge.
     mutating func canCommit(
         _ staged: StagedObject, to handle: CacheHandle, _ context: inout ShardContext
     ) -> Bool {
-        cache.look(handle) {
-            !$0.isWatched && $0.digest == staged.baseDigest
-                && $0.object.context == staged.base.context
-        }
+        !isWatched(handle) && isUnchanged(since: staged, handle)
             && !staged.isCorrupt && !isCorrupt(handle)
             && staged.entry.object.context.actorCount <= context.settings.contextActorsMax
             && context.clock.accepts(staged.entry.object.latestStamp, context.now)

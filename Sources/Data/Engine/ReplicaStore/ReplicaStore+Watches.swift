@@ -56,6 +56,9 @@ extension ReplicaStore {
     @inline(__always)
     func isUnchanged(_ handle: CacheHandle) -> Bool { cache[handle].isUnchanged }
 
+    /// Whether an overwrite of this node may still have to supersede something.
+    @inline(__always)
+    func isWatched(_ handle: CacheHandle) -> Bool { cache[handle].isWatched }
     /// Whether a merge into the watched entry has left a value that another node wrote.
     @inline(__always)
     func hasMergedRemoteValue(_ handle: CacheHandle) -> Bool { cache[handle].hasMergedRemoteValue }

@@ -48,7 +48,7 @@ struct ReplicaStore: Sendable {
     var changedKeys = Outbox<ObjectKey>()
     var droppedValues = Outbox<DroppedValue>()
     /// The keys that have a `StagedObject`, and whether it is undisturbed.
-    var stagedKeys = KeyTable<Bool>()
+    var stagedKeys = KeyTable<(isUndisturbed: Bool, isProposed: Bool)>()
     var recentChanges = RecentChanges()
     private(set) var vnodes = Vnodes()
     private(set) var siblings = SiblingArrivals()
@@ -252,7 +252,7 @@ struct ReplicaStore: Sendable {
         if !staleEntries.isEmpty { distrustDigest(handle: handle, context) }
         let batch = context.batches.open
         let isFallback = cache.look(handle) { entry in
-            (entry.isUnchanged, entry.batch) = (false, batch)
+            (entry.isUnchanged, entry.isBacked, entry.batch) = (false, false, batch)
             return entry.isFallback
         }
         context.batches.noteStore()
@@ -457,7 +457,9 @@ struct ReplicaStore: Sendable {
     /// Continues the key under a new actor.
     mutating func renewActor(handle: CacheHandle, _ context: inout ShardContext) {
         context.counters.actorsRenewed += 1
-        if let index = stagedKeys.index(of: cache[handle].key) { stagedKeys.values[index] = false }
+        if let index = stagedKeys.index(of: cache[handle].key) {
+            stagedKeys.values[index].isUndisturbed = false
+        }
         let knownMs = cache[handle].object.context.newestEpochMs(of: context.settings.node)
         cache[handle].object.note(dots.fresh(pastEpochMs: knownMs, context.now))
     }

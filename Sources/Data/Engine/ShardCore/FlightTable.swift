@@ -8,8 +8,6 @@ enum FlightKind: UInt64, Sendable {
     case handoff = 3
     case intent = 4
 
-    case batch = 6
-
     init?(of id: UInt64) { self.init(rawValue: id >> 32 & 15) }
 
     /// An ID that no `FlightTable` holds, so that its response is dropped like a late one.

@@ -21,6 +21,11 @@ struct ShardContext: Sendable {
     var work: WorkMeter
     var pacer = Pacer()
     var branchBudget = BranchBudget()
+    var peerClocks = ClockBounds()
+    var slowPeers = SlowPeers()
+    /// When each peer last became unreachable. Looked up and never iterated.
+    var lostNs: [NodeNumber: UInt64] = [:]
+    private var proposalSequence: UInt64 = 0
     var replySources = ReplySources()
     var precomputed = PrecomputedResults()
     var effects: [ShardEffect] = []
@@ -181,4 +186,29 @@ struct ShardContext: Sendable {
         return false
     }
 
+}
+
+extension ShardContext {
+    /// See `ProposedWrite.sequence`.
+    mutating func nextProposalSequence() -> UInt64 {
+        proposalSequence += 1
+        return proposalSequence
+    }
+
+    /// Whether the node has been reachable since then. A driver that has restarted while its
+    /// command waited would never end its branch.
+    @inline(__always)
+    func isPresent(_ node: NodeNumber, since ns: UInt64) -> Bool {
+        node == routing.node || ns >= lostNs[node] ?? 0 && routing.canReach(node)
+    }
+
+    /// Confirms an intent, once all that is stored so far is as durable as it has to be.
+    mutating func acknowledge(_ id: UInt64, _ link: LinkID, wantsDurability: Bool) {
+        let isDurable = settings.acknowledgesDurable || wantsDurability
+        if isDurable { syncSoon() }
+        var hold = Hold(batch: batches.last, isDurable: isDurable)
+        if injected(.answersBeforeSync) { hold.isDurable = false }
+        effects.append(
+            .answer(link, .wrote(id: id, isDurable: isDurable), after: batches.left(of: hold)))
+    }
 }

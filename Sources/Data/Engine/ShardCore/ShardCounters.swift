@@ -1,3 +1,5 @@
+internal import MartletCommands
+
 /// Counts since the start, for metrics. Plain numbers: read on the shard's own loop.
 public struct ShardCounters: Sendable, Equatable {
     public var reads: UInt64 = 0
@@ -113,6 +115,12 @@ public struct ShardCounters: Sendable, Equatable {
     public var segmentsCorrected: UInt64 = 0
 
     public init() {}
+
+    @inline(__always)
+    mutating func noteRead(_ request: borrowing Request, isFound: Bool) {
+        reads += 1
+        if request.operation.kind == .read { noteLookup(isFound: isFound) }
+    }
 
     mutating func noteLookup(isFound: Bool) {
         if isFound { keysFound += 1 } else { keysMissed += 1 }

@@ -206,7 +206,9 @@ public final class ClientSession {
             return reject(command, FollowingSpecs.readOnly)
         }
         if let refusal = desk.dataRefusal, let command, usesData { return reject(command, refusal) }
-        if desk.isDraining, drainRefuses(command) { return refuseForDrain() }
+        if desk.isDraining || desk.isDeparting && usesData, drainRefuses(command) {
+            return refuseForDrain()
+        }
         if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
             return
         }

@@ -24,10 +24,13 @@ extension ClientDesk {
         !janitor.isIdle || !scheduler.isIdle || sessions.lingering.contains(where: \.hasOrphans)
     }
 
-    /// A leaving node stays a member until its transactions have ended.
+    /// A leaving node stays a member until its commands have ended, since nobody answers it
+    /// afterwards.
     public func holdingBack(_ progress: MoveProgress) -> MoveProgress {
         var progress = progress
-        if isDeparting, !scheduler.isIdle { progress.settledEpoch = 0 }
+        if isDeparting, !scheduler.isIdle || sessions.all.contains(where: { !$0.pending.isEmpty }) {
+            progress.settledEpoch = 0
+        }
         return progress
     }
 

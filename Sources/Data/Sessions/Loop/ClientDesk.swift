@@ -52,7 +52,8 @@ public final class ClientDesk {
     private(set) var partitioning = Partitioning(count: Partitioning.countMin)
     /// Whether this loop's shard is the whole cluster.
     private(set) var isSoleShard = false
-    /// Whether this node is in the last stages of leaving its cluster, and starts no transaction.
+    /// Whether this node is in the last stages of leaving its cluster, and starts no command on
+    /// keys.
     private(set) var isDeparting = false
     /// Counts changes of the rules.
     private(set) var rulesGeneration = 0
@@ -126,6 +127,9 @@ public final class ClientDesk {
         isDeparting =
             topology.member(host.number)?.isLeaving == true
             && !topology.placement.members.contains(host.number)
+        if isDeparting {
+            for session in sessions.all { session.blocked?.stop(with: ClientSession.drainRefusal) }
+        }
         isSoleShard = topology.members.count == 1 && node.shardCount == 1
         planner = RequestPlanner(topology, configuration)
         rulesGeneration += 1

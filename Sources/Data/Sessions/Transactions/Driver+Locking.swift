@@ -48,6 +48,7 @@ extension Driver {
             guard !group.members.isEmpty else { return dissolve() }
             let awaited = busy.filter(insisted.contains)
             guard !awaited.isEmpty else { return run() }
+            invariant(!hasDirectBranch, "a direct attempt waits for a key")
             let sorted = (heldKeys + awaited).map { (TransactionKey(group.keys.keys[$0]), $0) }
                 .sorted { $0.0 < $1.0 }.map(\.1)
             lockInOrder(sorted[...], triedCount: sorted.count)
@@ -116,9 +117,11 @@ extension Driver {
         }
         // The ID cannot change once a lock has it.
         if !hasBegun {
-            let partition = desk.partitioning.partition(
-                of: (loggedKey ?? group.keys.keys[keys[0]]).position)
-            id.decisionSlot = desk.partitioning.slots(of: partition).lowerBound
+            hasSlot =
+                !id.isLinearizable && !desk.planner.hasRegions
+                && !desk.planner.mayMeetPreviousRelease
+            id.decisionSlot = desk.janitor.takeSlot(
+                near: loggedKey ?? group.keys.keys[keys[0]], isReused: hasSlot)
             if isLocal, !id.isLinearizable {
                 id.decisionRegion = desk.host.topology.homeRegion(of: desk.host.number).number
             }
@@ -130,7 +133,9 @@ extension Driver {
         let mayWrite =
             mayWait && !group.first.isAlone || group.members.contains(where: \.transaction.mayWrite)
         desk.batches.send(
-            items(.begin(leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait), on: keys),
+            items(
+                .begin(leaseMs: leaseMs, mayWrite: mayWrite, mayWait: mayWait), on: keys,
+                direct: mayWait ? .none : directness),
             for: sender,
             isPaced: keys.count > LongCommands.ofCommandMax * group.members.count
         ) { done($0.map(StepResult.Begin.decode)) }
@@ -139,6 +144,7 @@ extension Driver {
     /// Returns nil after ending the attempt.
     private func busyKeys(among keys: [Int], _ results: [BeginResult]) -> [Int]? {
         waitingSinceNs = nil
+        if results.contains(.success(.direct)) { hasDirectBranch = true }
         var (busy, first) = ([Int](), StepFailure?.none)
         for case (let key, .failure(let failure)) in zip(keys, results) {
             // After any other failure the key may have a branch.

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
@@ -29,6 +30,14 @@ final class Driver {
     var hasBegun = false
     /// Whether it may have stored some of its writes.
     var isCommitting = false
+    var commitProtocol = CommitProtocol(.init())
+    /// Of this attempt, and whether a branch has made use of it. Its commands may then have seen
+    /// outdated values, so that nothing but its commit may come of them.
+    private(set) var directness = TransactionStep.Directness.none
+    var hasDirectBranch = false
+    /// Whether it has taken `id.decisionSlot` from the janitor's.
+    var hasSlot = false
+    private var hasReplied = false
     /// Set while it waits for a lock.
     var waitingSinceNs: UInt64?
     private let createdNs: UInt64
@@ -72,15 +81,21 @@ final class Driver {
     func start(behind key: ObjectKey? = nil) {
         startedNs = desk.loop.now.monotonicNs
         id.isLinearizable = loggedKey != nil
+        directness = key == nil && attempts == 0 ? group.directness(desk) : .none
+        if injected(.proposesAfterReads) { directness = .none }
         guard let key else { return lockDeclared() }
         waitInLine(for: key)
     }
 
-    func items(_ kind: TransactionStep.Kind, on keys: [Int], validates: Bool = false)
+    func items(
+        _ kind: TransactionStep.Kind, on keys: [Int], validates: Bool = false,
+        direct: TransactionStep.Directness = .none
+    )
         -> [RequestBatches.Item]
     {
         guard !keys.isEmpty else { return [] }
-        let operation = Operation.step(TransactionStep(id, kind, validates: validates))
+        let operation = Operation.step(
+            TransactionStep(id, kind, validates: validates, direct: direct))
         return keys.map { .init(key: group.keys.keys[$0], operation: operation) }
     }
 
@@ -116,6 +131,7 @@ final class Driver {
     }
 
     func secondPassed() {
+        guard !hasReplied else { return }
         // A script that waits for something does not look at the clock by itself.
         for member in group.members {
             member.transaction.script?.checkLimits(nowNs: desk.loop.now.monotonicNs)
@@ -146,6 +162,9 @@ final class Driver {
                 group.keys.values[call.key].isLockedLate = true
             }
             lockUndeclared(calls.map(\.key)) { self.send(calls) }
+        case .later where hasDirectBranch, .compute where hasDirectBranch,
+            .separate where hasDirectBranch:
+            lockFirst()
         case .later:
             let resume = { self.desk.scheduler.rest { self.run() } }
             if let script = group.first.script { script.whenAwake(resume) } else { resume() }
@@ -237,6 +256,7 @@ final class Driver {
 
     /// A step has failed before anything was committed.
     func fail(_ failure: StepFailure) {
+        if hasDirectBranch { return lockFirst() }
         if failure.cause == .tooLarge { return exceed(failure.reply) }
         // Each attempt of a very large transaction holds its loops for seconds.
         let weight = Self.weight(of: failure) + writtenSize >> 22
@@ -270,6 +290,7 @@ final class Driver {
     }
 
     func exceed(_ error: Reply) {
+        if hasDirectBranch { return lockFirst() }
         if group.members.count == 1 { fallBack(.tooLarge, or: error) } else { dissolve() }
     }
 
@@ -287,6 +308,12 @@ final class Driver {
         releaseAll { self.runUnprotected([]) }
     }
 
+    /// Repeats an attempt that had direct branches. Nothing is wrong with its members.
+    private func lockFirst() {
+        for member in group.members { member.transaction.locksFirst = true }
+        restart()
+    }
+
     func restart() {
         attempts += 1
         guard attempts < Self.attemptsMax else {
@@ -299,7 +326,8 @@ final class Driver {
         }
         group.restart()
         releaseAll { [self] in
-            (id, group.keys) = (desk.janitor.nextID(), KeyTable())
+            releaseSlot()
+            (id, group.keys, hasDirectBranch) = (desk.janitor.nextID(), KeyTable(), false)
             (written, writtenSize, nowMs, hasBegun, hasTwoClocks) = ([], 0, 0, false, false)
             (sender.consistency, sender.allowanceMs) = (group.first.consistency, 0)
             isCommitting = false
@@ -340,12 +368,25 @@ final class Driver {
         }
     }
 
-    /// - Parameter reply: nil for a member that is to run again.
-    func finish(_ reply: (TransactionGroup.Member) -> Reply?) {
+    /// - Parameter result: nil for a member that is to run again.
+    func finish(_ result: (TransactionGroup.Member) -> Reply?) {
         desk.scheduler.remove(self)
+        reply(result)
+    }
+
+    private func releaseSlot() {
+        if exchange(&hasSlot, with: false), let slot = id.decisionSlot {
+            desk.janitor.release(slot: slot)
+        }
+    }
+
+    /// Returns the members to the scheduler, unless they have had their replies.
+    func reply(_ result: (TransactionGroup.Member) -> Reply?) {
+        guard !exchange(&hasReplied, with: true) else { return }
+        releaseSlot()
         for member in group.members {
             member.transaction.isAlone = true
-            desk.scheduler.release(member.transaction, reply(member))
+            desk.scheduler.release(member.transaction, result(member))
         }
     }
 }

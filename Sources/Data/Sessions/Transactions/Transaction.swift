@@ -63,6 +63,8 @@ final class Transaction {
     /// The key that another transaction had at its last attempt.
     var busyKey: ObjectKey?
     var deferrals = 0
+    /// Whether an attempt without locking rounds has failed.
+    var locksFirst = false
     /// Weighted by how long each has made the client wait.
     var failures = 0
     var lane: TransactionLane?

@@ -34,7 +34,7 @@ final class TransactionGroup {
         /// The last member that has used it, and the last started one that has declared it.
         fileprivate(set) var user: Int32 = -1
         fileprivate var owner: Int32 = -1
-        var record: [UInt8]?
+
     }
 
     struct Call {
@@ -89,6 +89,20 @@ final class TransactionGroup {
                 && size + transaction.size <= Self.bytesMax
     }
 
+    /// Whether its first attempt may skip the locking rounds. That is lost work if it meets another
+    /// transaction or an outdated copy, and a transaction that only reads has tried without locks
+    /// before.
+    func directness(_ desk: ClientDesk) -> TransactionStep.Directness {
+        guard !desk.planner.mayMeetPreviousRelease, !first.isLinearizable,
+            first.isLocal || !desk.planner.hasRegions, !first.needsEachRegion, !desk.isFollowing,
+            members.allSatisfy({
+                $0.transaction.mayWrite && !$0.transaction.insists && !$0.transaction.locksFirst
+            })
+        else { return .none }
+        return members.contains { member in
+            member.transaction.keys.contains { $0 != member.transaction.keys[0] }
+        } ? .prepare : .propose
+    }
     func add(_ transaction: Transaction) {
         members.append(Member(transaction: transaction))
         declaredCount += transaction.keys.count

@@ -25,6 +25,8 @@ final class TransactionJanitor {
     private static let countMax = 1 << 16
     private static let runningMax = 64
     private static let forgottenAtOnceMax = 1024
+    /// How many of the last finished transactions a decision looks at.
+    private static let forgottenWithDecisionMax = 16
     /// Of another node's transaction. Its locks here go after that, unless they are linearizable.
     private static let failuresMax = 8
     private static let pauseNs: UInt64 = 100_000_000
@@ -35,6 +37,7 @@ final class TransactionJanitor {
     private var lastID: TransactionID
     private var recoveries: [Recovery] = []
     private var finished: [TransactionID] = []
+    private var slots = DecisionSlots()
     private var forgetDueNs: UInt64 = 0
     /// .max while the sweep is in flight, and nil after it.
     private var sweepDueNs: UInt64?
@@ -62,6 +65,51 @@ final class TransactionJanitor {
         return lastID
     }
 
+    /// The slot for the decision of a transaction that has this key. Call `release` afterwards.
+    func takeSlot(near key: ObjectKey, isReused: Bool) -> UInt16 {
+        let partition = desk.partitioning.partition(of: key.position)
+        let reused =
+            isReused
+            ? slots.take(replicas: replicas(of: partition), epoch: desk.host.topology.epoch) : nil
+        return reused ?? desk.partitioning.slots(of: partition).lowerBound
+    }
+
+    func release(slot: UInt16) {
+        let partition = desk.partitioning.partition(ofSlot: slot)
+        slots.release(slot, replicas: replicas(of: partition), epoch: desk.host.topology.epoch)
+    }
+
+    private func replicas(of partition: PartitionID) -> UInt64 {
+        desk.host.topology.placement.replicas(of: partition).reduce(0) { sum, node in
+            let mixed = UInt64(node.rawValue) &* 0x9E37_79B9_7F4A_7C15
+            return sum &+ (mixed ^ mixed >> 29)
+        }
+    }
+
+    /// Proposes a driver's decision. A commit also forgets the transactions that have finished in
+    /// its hash.
+    ///
+    /// - Parameter writes: nil for an abort.
+    func decide(
+        _ writes: [TransactionDecision.Write]?, of id: TransactionID,
+        for sender: RequestBatches.Sender, done: @escaping (Reply) -> Void
+    ) {
+        var forgotten: [TransactionID] = []
+        for index in finished.indices.suffix(Self.forgottenWithDecisionMax).reversed()
+        where writes != nil && !desk.planner.mayMeetPreviousRelease
+            && finished[index].sharesHash(with: id)
+        {
+            forgotten.append(finished.remove(at: index))
+        }
+        desk.batches.send(
+            [TransactionDecision.propose(writes, for: id, forgetting: forgotten)], for: sender
+        ) { [self] replies in
+            if StepResult.Decision.decode(replies[0]) != .success(.accepted) {
+                for id in forgotten { forget(id) }
+            }
+            done(replies[0])
+        }
+    }
     /// A quorum has stored each of its writes.
     func forget(_ id: TransactionID) { if finished.count < Self.countMax { finished.append(id) } }
 
@@ -204,5 +252,13 @@ final class TransactionJanitor {
             }
             sendAll(failed.map(\.0), after: results, done: done)
         }
+    }
+}
+
+extension TransactionID {
+    fileprivate func sharesHash(with other: TransactionID) -> Bool {
+        (driver, run, decisionSlot, decisionRegion, isLinearizable) == (
+            other.driver, other.run, other.decisionSlot, other.decisionRegion, other.isLinearizable
+        )
     }
 }

@@ -17,6 +17,7 @@ final class TransactionLane {
 final class TransactionScheduler {
     private static let countMax = 1 << 16
     private static let hotKeysMax = 256
+    private static let earlyDriversMax = 1024
 
     private unowned let desk: ClientDesk
     /// A lane with transactions is in one of these lines, or with a driver.
@@ -36,6 +37,8 @@ final class TransactionScheduler {
 
     var isCommitting: Bool { drivers.contains(where: \.isCommitting) }
 
+    /// Drivers that have replied still store their writes, and no client waits for that.
+    var mayReplyEarly: Bool { drivers.count < Self.earlyDriversMax }
     var isIdle: Bool { count == 0 && drivers.isEmpty }
 
     func submit(_ transaction: Transaction, in lane: TransactionLane) {

@@ -485,7 +485,7 @@ final class Shard {
         drainIntake()
         submitLoads()
         commit()
-        if dataPlane.readAwaitsPassEnd() { apply(.passEnding) }
+
         mail.flush()
         let feed = clients.feed
         if feed.hasWork { feed.endPass() }
@@ -504,7 +504,7 @@ final class Shard {
         }
         mail.flush()
         let hasWork = hasMore || !intake.isEmpty || loads.canBegin || feed.hasWork
-        if hasWork || dataPlane.readHasOpenBatch() || dataPlane.readAwaitsPassEnd() {
+        if hasWork || dataPlane.readHasOpenBatch() {
             loop.requestPass()
         }
         setWakeTimer(toNs: wakeNs)

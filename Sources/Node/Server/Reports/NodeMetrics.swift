@@ -255,7 +255,7 @@ struct NodeMetrics {
             ),
             (
                 "unbatched_keys", \.unbatchedKeys,
-                "Keys taken out of a multi-key batch and retried individually."
+                "Keys that replicas refused to prepare at once, and that were then locked first."
             ),
             ("lock_rounds", \.lockRounds, "Quorum reads that locked their key, in ordered mode."),
             (

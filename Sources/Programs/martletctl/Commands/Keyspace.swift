@@ -30,7 +30,7 @@ extension Subcommand {
 
             atomicity says what an ordered key does while no majority of its primaries can be
             reached. majority refuses transactions and commands that depend on the value. strict
-            also refuses GET and SET, and blocks that are too large to be atomic. available goes on
+            also refuses GET and SET, and blocks that are too large to be atomic. available continues
             as in available mode. DEFAULT is the cluster's, which the empty prefix '' sets.
 
             scope matters with several regions: local (a command waits only for its own region),

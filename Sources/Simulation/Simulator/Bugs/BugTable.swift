@@ -164,9 +164,52 @@ extension InjectedBug {
                 needs: [.searches, .racingWrites])
 
         case .locksDifferingCopy:
-            Row("a replica locks a key of a batch although its copy differs", test: "KeyBatchTests")
-        case .acknowledgesMissingIntent:
-            Row("a replica acknowledges a commit without having its intent", test: "KeyBatchTests")
+            Row(
+                "a replica takes a direct prepare although its copy differs",
+                test: "DirectPrepareTests")
+        case .preparesBelowPromise:
+            Row("a replica takes a direct prepare below its promise", test: "AcceptorTests")
+        case .preparesBesideIntent:
+            Row("a direct prepare passes an open intent", test: "DirectPrepareTests")
+        case .directReadsGetNoIntent:
+            Row(
+                "a direct attempt only checks the keys that it has read", test: "DirectPrepareTests"
+            )
+        case .directIgnoresOwnCopy:
+            Row(
+                "a direct branch is prepared although its own copy has changed",
+                test: "AcceptorTests")
+        case .directAfterDrop:
+            Row(
+                "a replica takes a direct write after it has dropped an intent",
+                test: "AcceptorTests")
+        case .forgetsDrops:
+            Row(
+                "a replica forgets a dropped intent before it has the write",
+                test: "AcceptorTests")
+        case .keepsRoundsAfterRestart:
+            Row(
+                "a round counts a replica that has restarted since its start",
+                test: "AcceptorTests")
+        case .readsPassWriteLocks:
+            Row(
+                "a replica serves a read beside a transaction's write lock",
+                test: "AcceptorTests")
+        case .adoptsLowest: Row("a round adopts the lowest open intent", test: "KeyRoundTests")
+        case .coordinatorSkipsPromise:
+            Row("a coordinator proposes below its own promise", test: "AcceptorTests")
+        case .firstAttemptIgnoresReceipt:
+            Row("a late first attempt runs although its retry has", test: "BallotTests")
+        case .acceptsDuplicateProposals:
+            Row(
+                "a replica accepts a second copy of a proposal that it has refused",
+                test: "AcceptorTests")
+        case .acceptsWithoutBase:
+            Row("a replica accepts a patch whose base it lacks", test: "AcceptorTests")
+        case .purgesReceipts:
+            Row("a purge removes a receipt that a retry needs", test: "BallotTests")
+        case .showsUnrecordedExpiry:
+            Row("a read shows an expiry that no write has recorded", test: "ProposalTests")
         case .bypassesSlowDecisions:
             Row(
                 "an intent is bypassed although its decision's majority is not gone",

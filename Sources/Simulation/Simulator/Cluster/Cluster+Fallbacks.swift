@@ -22,13 +22,10 @@ extension Cluster {
     func noteIntents(in message: PeerMessage) {
         if case .intent(_, let key, let id, let record, _) = message, !record.isEmpty {
             observer?(.prepared(ObjectKey(key), driver: Int(id.driver.rawValue)))
-        } else if case .batch(_, let batch) = message, case .prepare(let id, _) = batch.action {
-            for item in batch.items where !item.record.isEmpty {
-                observer?(.prepared(ObjectKey(item.key), driver: Int(id.driver.rawValue)))
-            }
+        } else if case .propose(_, let key, let write) = message, let id = write.prepare?.claim.id {
+            observer?(.prepared(ObjectKey(key), driver: Int(id.driver.rawValue)))
         }
     }
-
     /// A node stands in for the primaries of a key.
     func noteStandIn(_ event: ShardEvent) {
         guard case .requested(let request) = event else {

@@ -41,9 +41,7 @@ final class RoundFaults: Workload {
                 (.recovery, .propose):
                 true
             case (.prepare, _): message.preparedID != nil
-            case (.commit, .write(_, let key, _, _, _, _, _)): ObjectKey(key).database != .system
-            case (.commit, .batch(_, let batch)):
-                if case .commit = batch.action { true } else { false }
+            case (.commit, .write(_, let key, _, _, _, _, _, _)): ObjectKey(key).database != .system
             default: false
             }
         }
@@ -196,12 +194,9 @@ final class RoundFaults: Workload {
 extension PeerMessage {
     fileprivate var preparedID: TransactionID? {
         if case .intent(_, _, let id, let record, _) = self, !record.isEmpty { return id }
-        guard case .batch(_, let batch) = self, case .prepare(let id, _) = batch.action else {
-            return nil
-        }
-        return id
+        guard case .propose(_, _, let write) = self else { return nil }
+        return write.prepare?.claim.id
     }
-
     fileprivate var roundKey: PeerKey? {
         switch self {
         case .lock(_, let key, _, _, _), .propose(_, let key, _): key

@@ -30,8 +30,6 @@ enum LoopWork {
     case expireReplies
     /// One frame a connection.
     case sendFrames
-    /// Before the frames: see `ShardEvent.passEnding`.
-    case sendBatches
     case answerClients
     case end
 }

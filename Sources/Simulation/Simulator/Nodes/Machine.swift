@@ -211,7 +211,7 @@ final class Process {
             swap(&inputs, &inbox)
             for index in inputs.indices { work.append(.receive(index)) }
             work.append(.commit)
-            work.append(.sendBatches)
+
             work.append(.sendFrames)
             work.append(.answerClients)
             work.append(.end)

@@ -73,7 +73,7 @@ struct NodeLoop {
             cluster.observer?(.released(place, effect))
             leave(effect)
         case .expireReplies: expireReplies()
-        case .sendBatches: if state.plane.readAwaitsPassEnd() { apply(.passEnding) }
+
         case .sendFrames:
             if sessions.desk.feed.hasWork { sessions.desk.feed.endPass() }
             cluster.mail.flushOutbox(index, shard)
@@ -92,7 +92,7 @@ struct NodeLoop {
             state.pass.wantSync()
             cluster.syncIfWanted(process, index)
         }
-        if state.hasMoreToDo || sessions.needsPass || state.plane.readAwaitsPassEnd() {
+        if state.hasMoreToDo || sessions.needsPass {
             cluster.planPass(index, shard)
         }
         cluster.governance.checkAdoption(index)

@@ -88,7 +88,7 @@ struct Trace {
 
     private mutating func text(_ message: PeerMessage) -> String {
         switch message {
-        case .write(let id, let key, let wantsDurability, let record, _, _, _):
+        case .write(let id, let key, let wantsDurability, let record, _, _, _, _):
             keys[id] = key.bytes
             let object = names.text(record: record, key: key.bytes)
             let repair = MaintenanceStatus.isRepair(write: id) ? "repair" : "write"
@@ -105,7 +105,10 @@ struct Trace {
         case .propose(let id, let key, let write):
             keys[id] = key.bytes
             let object = names.text(record: write.record, key: key.bytes)
-            return "propose \(Text.show(key.bytes)) = \(object)" + (write.isResent ? ", again" : "")
+            return
+                (write.prepare == nil ? "propose" : "prepare")
+                + " \(Text.show(key.bytes)) = \(object)"
+                + (write.isResent ? ", again" : "")
                 + (write.terms.map { " at \($0.ballot.text)" } ?? "")
         case .inquiry(_, let key): return "inquiry about \(Text.show(key.bytes))"
         case .chosen(let key, let ballot): return "chosen \(Text.show(key.bytes)) at \(ballot.text)"
@@ -120,18 +123,7 @@ struct Trace {
             return "cells of \(Text.show(key.bytes))?"
         case .intent(let id, let key, _, _, _):
             return "\(id == 0 ? "withdraw" : "intent") \(Text.show(key.bytes))"
-        case .batch(_, let batch):
-            let verb =
-                switch batch.action {
-                case .check: "check"
-                case .lock: "lock"
-                case .prepare: "intent"
-                case .commit: "commit"
-                }
-            return "\(verb) all of "
-                + batch.items.map { Text.show($0.key.bytes) }.joined(separator: " ")
-        case .batchServed(_, let declined):
-            return "served" + declined.map { ", declined \($0)" }.joined()
+        case .batch, .batchServed: return "batch"
         case .unlock(_, let key): return "unlock \(Text.show(key.bytes))"
         case .log(let message): return message.text
         case .bound: return "size bound"

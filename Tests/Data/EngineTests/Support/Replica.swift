@@ -23,6 +23,7 @@ struct Replica {
     /// Loads that were asked for and not answered.
     private(set) var loads: [(key: ObjectKey, token: ReadToken)] = []
     private(set) var answers: [PeerMessage] = []
+    private(set) var sent: [(to: NodeNumber, message: PeerMessage)] = []
     private(set) var replies: [Reply] = []
     /// The replies to each client.
     private(set) var repliesByClient: [UInt64: [Reply]] = [:]
@@ -46,14 +47,14 @@ struct Replica {
     init(
         options: Cluster.Options = Cluster.Options(), confirmsEpoch: Bool = false,
         contextActorsMax: Int = 50, hintBytesMax: Int = 1 << 30, inFlightMax: Int = 65_536,
-        heavyWork: HeavyWorkBounds = HeavyWorkBounds()
+        heavyWork: HeavyWorkBounds = HeavyWorkBounds(), mode: ConsistencyMode = .available
     ) throws {
         topology = try TopologyStore.shared.topology(options)
         peers = topology.members.map(\.number).filter { $0.rawValue != 1 }
         var settings = ShardSettings(
             node: NodeNumber(rawValue: 1), acknowledgesDurable: false, cacheBytesMax: 1 << 20,
             contextActorsMax: contextActorsMax, hintBytesMax: hintBytesMax)
-        (settings.confirmsEpoch, settings.mode) = (confirmsEpoch, .available)
+        (settings.confirmsEpoch, settings.mode) = (confirmsEpoch, mode)
         settings.inFlightMax = inFlightMax
         settings.heavyWork = heavyWork
         plane = DataPlane(settings: settings, topology: topology)
@@ -116,6 +117,10 @@ struct Replica {
     /// The loop does nothing for so long, not even tick.
     mutating func standStill(ms: UInt64) { nowNs += ms * 1_000_000 }
 
+    /// As if another key with the same slot of promises had been locked.
+    mutating func promise(_ ballot: Ballot, on key: ObjectKey) {
+        plane.store.acceptor.promises.promise(ballot, at: key.position, &plane.context)
+    }
     mutating func spendBackground(bytes: Int) { plane.pacer.spend(bytes) }
 
     mutating func setWaitMax(ms: UInt64) { plane.admission.waitNsMax = ms * 1_000_000 }
@@ -129,7 +134,7 @@ struct Replica {
 
     /// Ends a pass whose stores are written at once.
     mutating func commit() {
-        if plane.readAwaitsPassEnd() { apply(.passEnding) }
+
         while let batch = plane.closeBatch(adding: { _ in }) {
             pass.noteClosed(batch)
             pass.noteWritten(batch)
@@ -219,6 +224,7 @@ struct Replica {
     }
 
     private mutating func carryOut(_ effect: ShardEffect) {
+        if case .send(let node, let message, _, _) = effect { sent.append((node, message)) }
         switch effect {
         case .read(let keys, let token, _, _) where token.family == .objects:
             if let name = keys.first, let key = (try? RecordKey.parseHead(name)) ?? nil {

@@ -81,7 +81,9 @@ struct StagedCluster {
         let client = try send(text, at: node)
         for _ in 0..<20 {
             let proposal = cluster.network.held.first {
-                $0.messages.contains { if case .propose = $0 { true } else { false } }
+                $0.messages.contains {
+                    if case .propose(_, _, let write) = $0 { write.prepare == nil } else { false }
+                }
             }
             guard let coordinator = proposal?.from else {
                 pass(from: nodes, to: nodes)

@@ -10,28 +10,26 @@ internal import MartletReplication
 
 /// The conditions for running a command: bounds, barriers, turns and probes.
 extension Coordination {
-    /// A decision about held writes normally takes a few round trips.
-    private static let heldMsMax: UInt32 = 1000
 
     /// Commands without a reply, wherever they are.
     @inline(__always)
     var commandCount: Int {
         queues.count + writes.commandCount + storeWaiters.commandCount + logs.replyCount
-            + remoteWrites.commandCount + batchRounds.commandCount + batchRounds.returned.count
+            + writes.remote.commandCount
             + doubts.commandCount
     }
 
     /// A full shard takes only reads that it can answer at once.
     @inline(__always)
     var isFull: Bool {
-        commandCount >= limits.count || writes.bytes + remoteWrites.bytes >= limits.bytes
+        commandCount >= limits.count || writes.bytes + writes.remote.bytes >= limits.bytes
     }
 
     /// Commands that wait for a stall to end must leave room for those whose replicas respond.
     @inline(__always)
     var hasRoomToWait: Bool {
         2 * commandCount < limits.count
-            && 2 * max(queues.bytes, writes.bytes + remoteWrites.bytes) < limits.bytes
+            && 2 * max(queues.bytes, writes.bytes + writes.remote.bytes) < limits.bytes
     }
 
     /// The commands that fill a shard may be waiting for a transaction's locks. So the steps of
@@ -40,7 +38,7 @@ extension Coordination {
     func isFull(for request: Request) -> Bool {
         guard isFull else { return false }
         return !request.endsTransaction || commandCount >= 2 * limits.count
-            || writes.bytes + remoteWrites.bytes >= limits.bytes
+            || writes.bytes + writes.remote.bytes >= limits.bytes
     }
 
     /// The reply to a linearizable read is held until a quorum has confirmed the leader.
@@ -57,23 +55,27 @@ extension Coordination {
             && (queues.bytes < limits.bytes || request.operation.payloadSize < limits.smallSize)
     }
 
+    @inline(never)
+    mutating func rejectAsFull(_ request: Request, _ context: inout ShardContext) {
+        replies.rejectAsFull(request, commandCount: commandCount, &context)
+    }
     /// Nil if the command may be routed.
     @inline(__always)
     mutating func checkBarriers(
         of command: PendingCommand, isCleared: Bool, _ context: inout ShardContext
     ) -> Step? {
         if let suspension {
-            refuse(command.request, suspension, .epoch, &context)
+            replies.refuse(command.request, suspension, .epoch, &context)
             return .done
         }
         if !isCleared, let line = barrier(before: command.request, &context) {
 
-            guard line == .heldWrites, context.now.monotonicNs >= Self.holdLimitNs(of: command)
+            guard line == .heldWrites, context.now.monotonicNs >= command.holdLimitNs
             else { return .wait(line) }
             // A read gets what this node knows, unless it insists on the current primaries.
             let request = command.request
             if request.operation.kind == .read, request.consistency.pr == 0 { return nil }
-            respond(to: request.origin, CoordinationError.writesHeld, &context)
+            replies.respond(to: request.origin, CoordinationError.writesHeld, &context)
             return .done
         }
         guard writes.bytes >= limits.bytes, command.request.operation.kind != .read else {
@@ -93,23 +95,44 @@ extension Coordination {
         // Other nodes may be writing under the new placement already, so reads wait too.
         guard areWritesHeld else { return nil }
         // A branch's node holds writes itself. A step that failed here would leave the key locked.
-        let hasHost = request.kind == .step && forwarding.branchHost(for: request, &context) != nil
+        let hasHost =
+            request.continuesBranch && forwarding.branchHost(for: request, &context) != nil
         return hasHost ? nil : .heldWrites
     }
 
-    /// When a held command stops waiting, so that reads can still succeed.
-    private static func holdLimitNs(of command: PendingCommand) -> UInt64 {
-
-        let waitMs = min(command.request.consistency.timeoutMs / 2, heldMsMax)
-        return command.arrivedNs + UInt64(waitMs) * 1_000_000
+    /// Nil if this primary coordinates the command, although it is not fit.
+    @inline(never)
+    mutating func deferToFitterPeer(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Step? {
+        let request = command.request
+        // A transaction's later steps belong to its branch.
+        guard !request.continuesBranch else { return nil }
+        if store.leavesToPeers(request.key, replicas, &context) {
+            guard request.mayBeForwarded else {
+                replies.refuse(request, CoordinationError.catchingUp, .unreadable, &context)
+                return .done
+            }
+        } else {
+            guard request.mayBeForwarded, command.hasFitterPeer(among: replicas, &context) else {
+                return nil
+            }
+        }
+        // Another coordinator would not see a write that this node has yet to replicate.
+        let connection = ConnectionKey(request.origin, request.key)
+        guard ownWrites.contains(connection) || writes.isUnanswered(connection) else {
+            return .forward
+        }
+        ownWrites.insert(connection)
+        return .wait(.ownWrite)
     }
-
     /// A node whose clock is wrong coordinates nothing; other replicas may.
     @inline(never)
     mutating func refuseForClock(_ request: Request, _ context: inout ShardContext) -> Step {
         context.counters.clockRefusals += 1
         let text = "\(clockJudgement.defect ?? ""): it cannot coordinate requests"
-        refuse(request, .error("CLOCK", .notDone, text), .clock, &context)
+        replies.refuse(request, .error("CLOCK", .notDone, text), .clock, &context)
         return .done
     }
 
@@ -122,25 +145,6 @@ extension Coordination {
         // The refusal must come before the timeout, whose error would not name the cause.
         return now.monotonicNs < clockSoundUntilNs + waitMs * 1_000_000
             && now.monotonicNs + 30_000_000 < command.deadlineNs
-    }
-
-    /// Parks a lane in a line, and sets the timer that the line needs.
-    mutating func park(_ lane: LaneID, in line: Line, _ context: inout ShardContext) {
-        queues.park(lane, .line(line))
-        switch line {
-        case .nextPass, .disk:
-            context.work.noteWaiting(nowNs: context.now.monotonicNs)
-            heavyWork.noteWaiting(nowNs: context.now.monotonicNs)
-        case .heldWrites:
-            let head = queues.head(of: lane)
-            queues.setTimer(of: head, atNs: Self.holdLimitNs(of: queues[head].command))
-        case .log: setTimerToOutwait(queues.head(of: lane), context)
-        case .epochGate, .ownWrite, .restart, .retry, .quorum, .doubt: break
-        }
-    }
-
-    mutating func wakeRetries(_ context: inout ShardContext) {
-        if queues.first(in: .retry) != nil { notices.post(.wake(.retry), &context) }
     }
 
     // MARK: Heavy work
@@ -156,45 +160,6 @@ extension Coordination {
         }
         context.counters.postponements += 1
         if case .client(let number) = origin { context.effects.append(.heldBack(number)) }
-    }
-
-    /// Gives postponed lanes their turns, as far as the pass has room.
-    mutating func resumeHeavyWork(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        let (nowNs, bounds) = (context.now.monotonicNs, context.work.bounds)
-        guard heavyWork.wakeNs <= nowNs else { return }
-        // A command that starts with a load or a read spends nothing until that has ended.
-        var planned = context.work.spent
-        while max(planned, context.work.spent) < bounds.passMax {
-            let stalled = queues.first(in: .disk).flatMap {
-                let isReady = workload(ofHeadOf: $0, &store).bytes < context.work.writeMax
-                return isReady ? $0 : nil
-            }
-            guard let lane = stalled ?? queues.first(in: .nextPass) else { break }
-            rejectLateHeads(of: lane, &context)
-            if let head = queues[lane].commands.first {
-                let work = workload(ofHeadOf: lane, &store)
-                planned += max(work.bytes, work.isCached ? bounds.leastOfOne : bounds.workMin)
-                // The node that forwarded a command keeps counting from its arrival.
-                switch queues[lane].source {
-                case .client, .shard: queues.restartTimeout(of: head, nowNs: nowNs)
-                case .peer: break
-                }
-            }
-            lockService.recheckBusySteps(in: lane, leaving: .nextPass, &logs, &queues, &context)
-            advance(lane, Turn(isGranted: true), &store, &context)
-        }
-        heavyWork.endTurn(
-            nowNs: nowNs, awaitsPass: queues.first(in: .nextPass) != nil,
-            awaitsDisk: queues.first(in: .disk) != nil)
-    }
-
-    private mutating func workload(ofHeadOf lane: LaneID, _ store: inout ReplicaStore) -> (
-        bytes: Int, isCached: Bool
-    ) {
-        let request = queues[queues.head(of: lane)].command.request
-        let handle = store.peek(request.key)
-        let size = handle.map { store.size(of: $0, isPassSpent: false) } ?? 0
-        return (request.operation.workload(onValueOf: size), handle != nil)
     }
 
     // MARK: Probes
@@ -216,9 +181,9 @@ extension Coordination {
             store.withObject(handle, { $0.needsCollections && !$0.isExpired(nowMs: nowMs) })
         else { return nil }
         if case .confirmed = state { return nil }
-        if lockService.rejectIfBusy(request, &logs, &replies, &context) { return .done }
+        if locks.rejectIfBusy(request, &logs, &replies, &context) { return .done }
         if state == .failed(command: command.sequence) {
-            rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
+            replies.rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
             return .done
         }
         // A probe would take the dots that an open branch has reserved.
@@ -258,7 +223,7 @@ extension Coordination {
         let stored = StoredWrite(
             record: record, reply: .ok, needs: needs, size: size,
             unreached: context.routing.unreachedPlaces(of: replicas))
-        send(stored, for: probe, handle, replicas, &store, &context)
+        writes.send(stored, for: probe, handle, replicas, &replies, &store, &context)
         return true
     }
 }

@@ -28,6 +28,14 @@ struct HeavyWork: Sendable {
         return meter.isWary && size != nil && work >= meter.bounds.lastMin ? .nextPass : nil
     }
 
+    /// Whether a pass that is spent has no room for the operation.
+    static func isTooHeavy(
+        _ operation: Operation, on handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: borrowing ShardContext
+    ) -> Bool {
+        operation.workload(onValueOf: store.size(of: handle, isPassSpent: true))
+            >= context.work.bounds.workMin
+    }
     mutating func noteWaiting(nowNs: UInt64) { wakeNs = min(wakeNs, max(nowNs, pausedUntilNs)) }
 
     mutating func noteDiskCaughtUp(nowNs: UInt64) { wakeNs = min(wakeNs, nowNs) }

@@ -11,15 +11,6 @@ internal import MartletRecords
 ///
 /// A deadline only answers the client: a command that is given up takes effect once, or never.
 extension Coordination {
-    /// Whether the command must wait for a doubt. One of its own connection may yet take effect;
-    /// and a write would make this node continue the key under another actor.
-    @inline(never)
-    mutating func awaitsDoubt(_ request: Request, _ context: inout ShardContext) -> Bool {
-        guard !request.isRecovery, request.kind != .step else { return false }
-        return doubts.holdsBack(request)
-            || request.operation.kind != .read && doubts.hasProposal(of: request.key)
-                && context.usesMajorities(context.routing.replicas(of: request.key))
-    }
 
     /// Asks about the doubts, and answers the commands that have waited long enough.
     mutating func reviewDoubts(_ store: inout ReplicaStore, _ context: inout ShardContext) {
@@ -58,23 +49,23 @@ extension Coordination {
         for member in doubt.members {
             let request = member.command.request
             switch (verdict, doubt.subject) {
-            case (.chosen, _): respond(to: request.origin, member.reply, &context)
-            case (.reply(let reply), _): respond(to: request.origin, reply, &context)
+            case (.chosen, _): replies.respond(to: request.origin, member.reply, &context)
+            case (.reply(let reply), _): replies.respond(to: request.origin, reply, &context)
             case (.unknown, _), (.open, _): giveUp(member.command, &context)
-            case (.lost, _) where request.kind == .step:
-                respond(to: request.origin, TransactionStep.lost, &context)
+            case (.lost, _) where request.continuesBranch:
+                replies.respond(to: request.origin, TransactionStep.lost, &context)
             case (.lost, .forward):
-                respond(to: request.origin, CoordinationError.overtaken, &context)
+                replies.respond(to: request.origin, CoordinationError.overtaken, &context)
             case (.lost, .proposal):
                 replies.unansweredChanges[request.origin] = nil
                 repeated.append(member.command)
             }
         }
-        requeue(repeated, in: .doubt, &context)
+        requeue(repeated, in: .doubt)
         if verdict == .lost, case .proposal(let dot) = doubt.subject,
             context.settings.reportsProposals
         {
-            proposals.reports.append(.lost(doubt.key, dot))
+            proposer.reports.append(.lost(doubt.key, dot))
         }
         end(doubt, isDecided: verdict != .unknown, &store, &context)
     }
@@ -83,7 +74,8 @@ extension Coordination {
     mutating func giveUpDoubts(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for doubt in doubts.noteFlush().map({ doubts.remove($0) }) {
             for member in doubt.members {
-                respond(to: member.command.request.origin, CoordinationError.abandoned, &context)
+                replies.respond(
+                    to: member.command.request.origin, CoordinationError.abandoned, &context)
             }
             end(doubt, isDecided: false, &store, &context)
         }
@@ -94,16 +86,11 @@ extension Coordination {
         // The client's node goes on asking, through another coordinator.
         if request.ticket != nil, case .peer = request.origin {
             replies.emitChange(of: request.origin, hasFailed: true, after: .none, &context)
-            return refuse(request, CoordinationError.abandoned, .fenced, &context)
+            return replies.refuse(request, CoordinationError.abandoned, .fenced, &context)
         }
-        let replicas = context.routing.replicas(of: request.key)
-        let required = max(
-            2, request.consistency.withMajorities(of: replicas).bounded(by: replicas.primaries).w)
-        let error = CoordinationError.noQuorum(
-            replicas.isHeldHere ? 1 : 0, of: required, arePrimaries: false,
-            ns: context.now.monotonicNs - command.arrivedNs,
-            mayHaveRun: request.operation.kind != .read)
-        rejectForQuorum(request.origin, error, &context)
+        replies.rejectWithoutMajority(
+            command, context.routing.replicas(of: request.key),
+            mayHaveRun: request.operation.kind != .read, &context)
     }
 
     private mutating func end(
@@ -117,15 +104,6 @@ extension Coordination {
             store.dots.retireUndecided(of: doubt.key)
         }
         notices.post(.wake(.doubt), &context)
-    }
-
-    /// Has the key's open proposals decided.
-    mutating func settle(
-        _ key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        var request = Request.settlement(of: key, context)
-        request.classify(&context)
-        if queues.lane(for: request) == nil { submit(request, &store, &context) }
     }
 
     /// Releases this node's receipts at once, since a large one would burden the key's writes.
@@ -163,28 +141,4 @@ extension Coordination {
         }
     }
 
-    /// A recovery needs the locks of a majority. Nil if this node can take them.
-    @inline(never)
-    mutating func recoverWithoutRound(
-        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
-    ) -> Step? {
-        guard !context.usesMajorities(replicas) else { return nil }
-        guard replicas.isHeldHere, !replicas.canLock else {
-            rejectForQuorum(request.origin, CoordinationError.noMajority, &context)
-            return .done
-        }
-        respond(to: request.origin, .array([CoordinationError.abandoned]), &context)
-        return .done
-    }
-}
-
-extension Request {
-    /// A `Settlement` whose reply nobody awaits.
-    static func settlement(of key: ObjectKey, _ context: borrowing ShardContext) -> Request {
-        var quorums = Quorums()
-        (quorums.r, quorums.w) = (.quorum, .quorum)
-        return Request(
-            origin: .recovery(0), key: key, operation: Settlement.operation,
-            consistency: context.settings.usualWait.replaced(by: quorums))
-    }
 }

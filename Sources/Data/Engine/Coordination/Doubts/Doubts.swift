@@ -85,10 +85,15 @@ struct Doubts: Sendable {
 
     subscript(number: UInt64) -> Doubt? { all[number] }
 
-    func holdsBack(_ request: Request) -> Bool {
-        connections[ConnectionKey(request.origin, request.key)] != nil
+    /// Whether the command must wait for a doubt. One of its own connection may yet take effect;
+    /// and a write would make this node continue the key under another actor.
+    @inline(__always)
+    func holdsBack(_ request: borrowing Request, _ context: inout ShardContext) -> Bool {
+        guard !isEmpty, !request.isRecovery, !request.continuesBranch else { return false }
+        return connections[ConnectionKey(request.origin, request.key)] != nil
+            || request.operation.kind != .read && proposed[request.key] != nil
+                && context.usesMajorities(context.routing.replicas(of: request.key))
     }
-    func hasProposal(of key: ObjectKey) -> Bool { proposed[key] != nil }
     func hasProposal(in positions: ClosedRange<Position>) -> Bool {
         proposed.keys.contains { positions.contains($0.position) }
     }

@@ -1,133 +1,157 @@
 internal import MartletCommands
-internal import MartletEssentials
 internal import MartletInjection
-internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletRESP
 
-/// Evaluating a command that has nothing left to wait for.
+/// What a read round has found, and what its commands have done since.
+struct Reading {
+    /// The object that r replicas hold, if the cached one has changed since.
+    var shown: ObjectSnapshot?
+    /// Whether a primary has responded to a fallback coordinator.
+    var hasPrimary = false
+    /// See `EvaluationScope`.
+    var hasSeenAll = false
+    var isUnanimous = true
+    /// Whether the cached object has something that too few replicas hold.
+    var hasWritten = false
+    /// The write round of that; 0 for none.
+    var lastWrite: UInt64 = 0
+}
+
+extension Reading {
+    @inline(__always)
+    init(_ result: borrowing ReadRound.Result, hasWritten: Bool) {
+        self.init(
+            shown: result.shown, hasPrimary: result.hasPrimary,
+            // Copies that differ need a write or a repair, even if the command changes nothing.
+            hasSeenAll: result.round.plan.isProposing && result.isComplete && !hasWritten,
+            isUnanimous: result.isUnanimous, hasWritten: hasWritten)
+    }
+}
+
+/// Evaluating a command on its key's stored copy.
 extension Coordination {
-    /// What a read round has found.
-    struct Reading {
-        /// The object that a read shows instead of the cached one.
-        var shown: ObjectSnapshot?
-        /// Whether a primary has responded to a fallback coordinator.
-        var hasPrimary = false
+    enum Evaluated {
+        case run(Evaluation)
+        /// It was rejected, or has joined a write.
+        case done
     }
 
-    mutating func evaluate(
-        _ command: PendingCommand, on handle: CacheHandle, after reading: Reading = Reading(),
-        _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
+    /// Runs a command that needs no other replica's copy.
+    @inline(__always)
+    mutating func runAlone(
+        _ command: PendingCommand, on handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        let (shown, hasPrimary) = (reading.shown, reading.hasPrimary)
-        let evaluation = Evaluator.evaluate(
-            command.request, handle: handle, in: EvaluationScope(shown: shown), &store, &context)
-        let error = Self.fallbackError(
-            command.request, evaluation, handle, as: shown, hasPrimary: hasPrimary, &store)
-        if let error { return rejectForQuorum(command.request.origin, error, &context) }
+        var reading = Reading()
+        guard
+            case .run(let evaluation) = evaluate(
+                command, on: handle, replicas, after: &reading, &store, &context)
+        else { return }
         perform(evaluation, for: command, handle, replicas, &store, &context)
+    }
+
+    /// A reply must show only what r replicas hold. One that would show more is attached to that
+    /// write, or else needs another round, and nil is returned.
+    mutating func evaluate(
+        _ command: PendingCommand, on handle: CacheHandle, _ replicas: ReplicaSet,
+        after reading: inout Reading,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Evaluated? {
+        let (request, isRead) = (command.request, command.request.operation.kind == .read)
+        if request.stableSinceNs != nil, !reading.isUnanimous {
+            return .run(.reply(TransactionStep.busy))
+        }
+        var scope = EvaluationScope(
+            shown: isRead && !reading.hasWritten ? reading.shown : nil,
+            hasSeenAll: reading.hasSeenAll)
+        // Twice if a write command turns out to change nothing, and the object has changed.
+        for attempt in 1...2 {
+            let evaluation = Evaluator.evaluate(
+                request, handle: handle, in: scope, &store, &context)
+            if store.isFallbackCopy(handle), !reading.hasPrimary,
+                let error = evaluation.fallbackError(of: request, handle, as: scope.shown, &store)
+            {
+                replies.rejectForQuorum(request.origin, error, &context)
+                return .done
+            }
+            guard case .reply = evaluation else {
+                guard attempt == 1 else { return nil }
+                reading.hasWritten = true
+                return .run(evaluation)
+            }
+            if !reading.hasWritten, scope.shown != nil || reading.shown == nil {
+                return .run(evaluation)
+            }
+            guard command.needsRead(replicas), request.operation.kind != .blindWrite else {
+                reading.hasWritten = true
+                return .run(evaluation)
+            }
+            guard !reading.hasWritten else {
+                let id = reading.lastWrite
+                return id != 0 && id == writes.lastWrite(of: handle, &store)
+                    && writes.attach(command, evaluation, to: id, &context) ? .done : nil
+            }
+            scope.shown = reading.shown
+        }
+        fatalError("a command was evaluated three times")
     }
 
     /// Replies, or makes the write.
     @inline(__always)
     mutating func perform(
         _ evaluation: consuming Evaluation, for command: PendingCommand, _ handle: CacheHandle,
-        _ replicas: ReplicaSet, _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if context.space.holdsBatches, Self.needsDisk(evaluation, handle, store, context),
+        if context.space.holdsBatches,
+            evaluation.isWrite || store.batch(of: handle) > context.batches.written,
             replies.refuseOnFullDisk(command.request, &context)
         {
             return
         }
-        if context.routing.hasUnreachable, command.request.operation.kind == .readModifyWrite {
-            Self.countIfSloppy(command.request, replicas, &context)
+        if context.routing.hasUnreachable, command.request.isSloppy(among: replicas, context) {
+            context.counters.sloppyCommands += 1
         }
         switch consume evaluation {
         case .write(let reply, let mutation):
-            let evaluated = EvaluatedWrite(mutation: mutation, reply: reply)
-            write(evaluated, for: command, handle, replicas, &store, &context)
+            guard
+                let write = replies.apply(
+                    (mutation, reply), for: command, handle, replicas, &store, &context)
+            else { return }
+            writes.send(write, for: command, handle, replicas, &replies, &store, &context)
         case .reply(var reply, let isFound):
             let origin = command.request.origin
             if context.space.isLow, reply == CoordinationError.diskFull, case .peer = origin,
                 context.space.holdsBatches || context.countPeersWithSpace(in: replicas) > 0
             {
                 // Another replica may have space.
-                return refuse(command.request, reply, .diskFull, &context)
+                return replies.refuse(command.request, reply, .diskFull, &context)
             }
-            if command.request.stableSinceNs != nil,
-                !isStable(command.request, handle, &store, &context)
+            if let sinceNs = command.request.stableSinceNs,
+                reply == TransactionStep.busy
+                    || !locks.isStable(
+                        command.request.key, sinceNs: sinceNs, handle, &store, &context)
             {
-                return respond(to: origin, TransactionStep.busy, &context)
+                return replies.respond(to: origin, TransactionStep.busy, &context)
             }
-            context.counters.reads += 1
-            if command.request.operation.kind == .read {
-                context.counters.noteLookup(isFound: isFound)
-            }
+            context.counters.noteRead(command.request, isFound: isFound)
             // It writes nothing now, but what it wrote before the flush may have been read.
             if !replies.repeated.isEmpty, replies.repeated.contains(origin),
                 command.request.operation.mayKeepValue
             {
                 reply = CoordinationError.abandoned
             }
-            if writes.commandCount > 0 { recentReplies.note(to: command) }
-            var hold = Hold(
-                batch: store.batch(of: handle), isDurable: context.settings.acknowledgesDurable)
+            writes.noteReply(to: command)
+            var hold = store.holdToShow(handle, context)
             if injected(.repliesBeforeSync) { hold.isDurable = false }
-            hold = context.batches.left(of: hold)
             guard command.request.needsConfirmation(in: replicas), !reply.isError else {
-                return respond(to: origin, reply, after: hold, &context)
+                return replies.respond(to: origin, reply, after: hold, &context)
             }
-            confirmInRegions(
-                UnchangedCopy(object: store.copy(of: handle), hold: hold), then: reply,
-                to: command.request, deadlineNs: command.deadlineNs, replicas, &context)
-        }
-    }
-
-    /// Without a majority, an ordered key's command may conflict with one that it cannot see.
-    @inline(never)
-    private static func countIfSloppy(
-        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
-    ) {
-        guard request.operation.readsReplicas, context.isOrdered(request.key),
-            context.routing.isMajorityGone(replicas)
-        else { return }
-        context.counters.sloppyCommands += 1
-    }
-
-    /// Whether the reply has to wait for a batch.
-    @inline(never)
-    private static func needsDisk(
-        _ evaluation: Evaluation, _ handle: CacheHandle, _ store: ReplicaStore,
-        _ context: ShardContext
-    ) -> Bool {
-        if case .write = evaluation { return true }
-        return store.batch(of: handle) > context.batches.written
-    }
-
-    /// The error for a command that a fallback coordinator knows too little for.
-    ///
-    /// A key without hints is unknown, not absent. Deletions and expiry times must supersede the
-    /// current value, or it would return with the primaries. A blind write needs neither.
-    @inline(__always)
-    static func fallbackError(
-        _ request: Request, _ evaluation: Evaluation, _ handle: CacheHandle,
-        as shown: ObjectSnapshot? = nil, hasPrimary: Bool, _ store: inout ReplicaStore
-    ) -> Reply? {
-        guard store.isFallbackCopy(handle), !hasPrimary else { return nil }
-        var isUnknown = shown?.object.isUnknown ?? store.isUnknown(of: handle)
-        if injected(.standInGuesses) { isUnknown = false }
-        if isUnknown, request.operation.readsReplicas { return CoordinationError.unknownKey }
-        guard case .write(_, .plain(let mutation)) = evaluation else { return nil }
-        return mutation.needsCurrentValue ? CoordinationError.needsPrimary : nil
-    }
-}
-
-extension Mutation {
-    fileprivate var needsCurrentValue: Bool {
-        switch self {
-        case .assign, .increment, .incrementDecimal: false
-        case .setDeadline, .delete, .vacate, .replace: true
-        case .edit(let edits): edits.isRemoval
+            let copy = UnchangedCopy(
+                object: store.copy(of: handle), hold: hold, reply: reply,
+                deadlineNs: command.deadlineNs)
+            writes.confirm(copy, to: command.request, replicas, &replies, &context)
         }
     }
 }

@@ -106,8 +106,7 @@ enum Evaluator {
         case .dynamoDelete(let token): evaluation = put(nil, token, &cached, request, &context)
         case .evict(let version):
             evaluation = evict(request.key, cached.object, version: version, &context)
-        // Only a read repair asks whether it would write.
-        case .step: return .reply(.ok)
+        case .step: fatalError("a step is no command")
         case nil, .dynamoImport, .optimisticRead:
             if request.countsAsUse {
                 cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)
@@ -124,8 +123,7 @@ enum Evaluator {
             if context.feed.tracks, input.exists, request.operation.kind == .read {
                 context.noteRead(of: cached.key, shown?.object ?? cached.object)
             }
-            if request.kind == .streamedRead, let handle = beginStreaming(request, input, &context)
-            {
+            if request.streamsReply, let handle = beginStreaming(request, input, &context) {
                 return .reply(handle, isFound: true)
             }
             let precomputed =

@@ -101,7 +101,7 @@ extension Forwarding {
         if order.count == 0, context.isSloppy(key, replicas) {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
-        let isBegin = queues[id].command.request.kind == .begin
+        let isBegin = queues[id].command.request.opensBranch
         var best: (node: NodeNumber?, fitness: Fitness) = (nil, .unreachable)
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]
@@ -161,7 +161,7 @@ extension Forwarding {
             let leftNs = endNs - min(nowNs, endNs)
             let portionNs = min(leftNs - leftNs / 4, 5_000_000_000)
             // Zero has always passed. The refusal brings a reading of the node's clock.
-            let remoteNs = clocks.leastNs(node, nowNs: nowNs)
+            let remoteNs = context.peerClocks.leastNs(node, nowNs: nowNs)
             consistency.beginByNs = remoteNs.map { $0 + portionNs } ?? 0
             if remoteNs != nil { endsNs += portionNs }
             if request.ticket == nil, requests.look(number, { $0?.mayHaveReceipt == true }),
@@ -177,9 +177,14 @@ extension Forwarding {
             (forward.endsNs, forward.ticket) = (endsNs, ticket)
         }
         var operation =
-            request.stableSinceNs.map { forwardedRead(request, sinceNs: $0, to: node, context) }
+            request.stableSinceNs.map {
+                // By that node's clock, the time is no later than the command's start.
+                OptimisticRead.operation(
+                    request.operation,
+                    sinceNs: context.peerClocks.leastNs(node, atNs: $0, nowNs: nowNs))
+            }
             ?? request.operation
-        if request.kind == .streamedRead { operation = StreamedRead.wrap(operation) }
+        if request.streamsReply { operation = StreamedRead.wrap(operation) }
         let message = PeerMessage.forward(
             id: number | (request.consistency.leavesUseUnchanged ? ForwardRequest.noTouch : 0),
             consistency: consistency,
@@ -206,9 +211,9 @@ extension Forwarding {
         guard context.isOrdered(request.key), replicas.primaries > 1, context.hasMajority(replicas),
             replicas.primaryPlace(of: node) != nil
         else { return false }
-        return request.kind == .step
+        return request.continuesBranch
             ? request.operation.transactionStep?.kind == .commit(record: nil)
-            : request.kind == .stateDependent
+            : request.locksKey && !request.opensBranch
                 || request.isOrderedAssignment(among: replicas, context)
     }
 
@@ -314,7 +319,7 @@ extension Forwarding {
         let head = queues.head(of: queues[id].lane)
         guard head != id, !isInFlight(queues[head].forward) else { return false }
         let request = queues[id].command.request
-        return request.operation.kind == .read && request.kind != .streamedRead
+        return request.operation.kind == .read && !request.streamsReply
             && !request.isTransactionStep && queues[head].command.outlastsStall(now)
     }
 
@@ -466,6 +471,21 @@ extension Forwarding {
         replies.respond(to: origin, CoordinationError.overtaken, &context)
     }
 
+    /// Whether the command is a write whose outcome would become unknown if it failed at the silent
+    /// node now. One with a ticket has its own way to recover a lost response.
+    func keepsWaiting(
+        _ id: UInt64, for node: NodeNumber, _ queues: inout KeyQueues,
+        _ context: borrowing ShardContext
+    ) -> Bool {
+        guard context.routing.state(of: node).isLinked, let forward = requests[id],
+            forward.ticket == nil
+        else { return false }
+        let request = queues[forward.entry].command.request
+        return request.operation.kind != .read && !request.operation.isDecision
+            && !request.isRecovery
+            && request.operation.transactionStep?.mayBeRepeated != true
+            && context.awaits(node, forMs: request.consistency.silenceMs)
+    }
     // MARK: Hedging
 
     /// Only a read at the head of its lane is hedged: two coordinators would make a write twice.

@@ -21,7 +21,7 @@ struct ForwardedBatch: Sendable {
 /// The state of forwarding, on the sending and on the receiving side.
 struct Forwarding: Sendable {
     var requests = FlightTable<ForwardRequest>(.forward)
-    var clocks = ClockBounds()
+
     var latencies = PeerLatencies()
     var hedgeBudget = HedgeBudget()
     var hedgeTimes = DeadlineWheel(tickMs: 1)

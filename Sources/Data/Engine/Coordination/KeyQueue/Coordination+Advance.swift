@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
@@ -24,10 +25,16 @@ extension Coordination {
         /// A `SET` has found its key locked, or any command has found a transaction on it.
         case lock(CacheHandle, ReplicaSet)
         /// It is proposed without a locking round of its own.
-        case propose(Evaluation, CacheHandle, ReplicaSet)
+        case propose(DirectWrite)
         case forward
     }
 
+    struct DirectWrite {
+        let mutation: Mutation
+        let reply: Reply
+        let handle: CacheHandle
+        let replicas: ReplicaSet
+    }
     /// What a lane has gained by waiting.
     struct Turn {
         /// The pinned entry that it has waited for.
@@ -46,7 +53,7 @@ extension Coordination {
         if admission.isLoopBehind, gate.isOpen(&context), !request.endsTransaction {
             context.counters.delayRefusals += 1
             context.counters.overloads += 1
-            return refuse(request, CoordinationError.loopBehind, .overloaded, &context)
+            return replies.refuse(request, CoordinationError.loopBehind, .overloaded, &context)
         }
         if request.operation.kind == .readModifyWrite { request.allowForPayload() }
         submit(request, &store, &context)
@@ -76,7 +83,7 @@ extension Coordination {
         defer { closeFallbackCopy(&store) }
         // A transaction must not wait for another while it holds other keys.
         if command.request.isTransactionStep,
-            lockService.rejectIfBusy(command.request, &logs, &replies, &context)
+            locks.rejectIfBusy(command.request, &logs, &replies, &context)
         {
             return
         }
@@ -85,9 +92,8 @@ extension Coordination {
         }
         let step = attempt(command, isCleared: false, Turn(), &store, &context)
         if case .done = step { return }
-        if case .propose(let evaluation, let handle, let replicas) = step {
-            return proposeAtOnce(
-                (command, evaluation), from: nil, handle, replicas, &store, &context)
+        if case .propose(let write) = step {
+            return proposeAtOnce(write, for: command, from: nil, &store, &context)
         }
         guard hasRoom(for: command.request) else { return rejectAsFull(command.request, &context) }
         let (origin, lane) = (command.request.origin, queues.openLane(for: command.request))
@@ -141,7 +147,7 @@ extension Coordination {
         while let head = queues[lane].commands.first {
             // The key's scope may have changed while the command waited.
             if context.routing.regions.areSeveral {
-                queues.update(head) { Self.adaptToRegions(&$0, &context) }
+                queues.update(head) { $0.adaptToRegions(&context) }
             }
             let (command, isCleared) = (queues[head].command, queues.isCleared(head))
             // If the head meets a barrier, parking the lane revokes this.
@@ -182,11 +188,22 @@ extension Coordination {
     mutating func wake(_ line: Line, _ store: inout ReplicaStore, _ context: inout ShardContext) {
         for _ in 0..<queues.count(in: line) {
             guard let lane = queues.first(in: line) else { return }
-            lockService.recheckBusySteps(in: lane, leaving: line, &logs, &queues, &context)
+            locks.recheckBusySteps(in: lane, leaving: line, &logs, &queues, &context)
             advance(lane, Turn(), &store, &context)
         }
     }
 
+    /// Advances the lanes that have waited for a write of the key.
+    mutating func wakeAfterWrite(
+        of key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        guard let queue = queues.queue(of: key) else { return }
+        let (handle, endsState) = (store.peek(key), queues[queue].state == .awaitingWrite)
+        if let handle { store.pin(handle) }
+        wake(queue, endsState: endsState, Turn(handle: handle), &store, &context)
+        if let handle { store.unpin(handle) }
+        endWaitIfUnneeded(queue, &store)
+    }
     /// Starts what the lane's head needs, and parks the lane. Returns false if the head has left
     /// the lane instead.
     private mutating func wait(
@@ -198,9 +215,8 @@ extension Coordination {
         case .done:
             _ = dequeue(queues.head(of: lane))
             return false
-        case .propose(let evaluation, let handle, let replicas):
-            let command = dequeue(queues.head(of: lane))
-            proposeAtOnce((command, evaluation), from: lane, handle, replicas, &store, &context)
+        case .propose(let write):
+            proposeAtOnce(write, for: dequeue(queues.head(of: lane)), from: lane, &store, &context)
             return false
         case .wait(let line):
             park(lane, in: line, &context)
@@ -209,15 +225,15 @@ extension Coordination {
             return forwarding.forwardBatch(of: lane, conditions, &logs, &queues, &replies, &context)
         case .lock(let handle, let replicas):
             let head = queues.head(of: lane)
-            if lockService.meetsTransaction(queues[head].command) {
-                lockService.queueBehindTransaction(head, &queues, &context)
+            if locks.meetsTransaction(queues[head].command) {
+                locks.queueBehindTransaction(head, &queues, &context)
             } else {
                 queues[lockOf: head].need = .behindLock
             }
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .read(let handle, let replicas):
-            if lockService.keyLocks.claimCount > 0 {
-                lockService.extendWaitOfClaim(queues.head(of: lane), context.now, &queues)
+            if locks.keyLocks.claimCount > 0 {
+                locks.extendWaitOfClaim(queues.head(of: lane), context.now, &queues)
             }
             if isIdle { return startRead(for: lane, handle, replicas, &store, &context) }
         case .load(let ofHints):
@@ -229,11 +245,6 @@ extension Coordination {
         return true
     }
 
-    /// Takes a command out of its lane, for the caller to evaluate or answer.
-    @inline(__always)
-    mutating func dequeue(_ id: EntryID) -> PendingCommand {
-        forwarding.dequeue(id, &queues)
-    }
 }
 
 // MARK: Injected bugs

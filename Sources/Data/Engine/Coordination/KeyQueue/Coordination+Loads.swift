@@ -4,45 +4,8 @@ internal import MartletPeerProtocol
 internal import MartletRESP
 internal import MartletRecords
 
-/// Waiting for the store: starting a key queue's load, and resuming `StoreWaiters`.
+/// Resuming what has waited for the store: see `StoreWaiters`.
 extension Coordination {
-    /// Starts to load the object, or the hints, that a lane's head needs. Returns false after
-    /// rejecting the head.
-    mutating func startLoad(
-        for lane: LaneID, ofHints: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) -> Bool {
-        let (head, queue) = (queues.head(of: lane), queues[lane].queue)
-        let request = queues[head].command.request
-        // With no load in flight, nothing would ever show that the disk has caught up.
-        guard !admission.isDiskBehind || store.loads.count == 0 else {
-            context.counters.diskRefusals += 1
-            context.counters.overloads += 1
-            refuse(dequeue(head).request, CoordinationError.diskBehind, .overloaded, &context)
-            return false
-        }
-        // A short command may create a large value.
-        if !ofHints { context.work.spend(request.operation.workload(onValueOf: 0)) }
-        let token = storeWaiters.add(
-            .queue(queue), bytes: request.operation.payloadSize, nowNs: context.now.monotonicNs
-        ) { waiter in
-            guard ofHints else {
-                return store.load(
-                    request.key, for: waiter, from: request.origin.source,
-                    &context)
-            }
-            let hints = store.awaitHints(of: request.key, for: waiter, &context)
-            if let hints, hints.isNew {
-                notices.post(.loadHints(request.key, load: hints.load), &context)
-            }
-            return hints?.load
-        }
-        guard let token else {
-            refuse(dequeue(head).request, CoordinationError.tooManyLoads, .overloaded, &context)
-            return false
-        }
-        queues.begin(.loading(token), on: queue)
-        return true
-    }
 
     /// A large collection is being loaded. Its commands get the time that this takes, and the other
     /// replicas are asked about the key, so that they load it meanwhile and not afterwards.
@@ -100,18 +63,55 @@ extension Coordination {
         case .check where waiter.deadlineNs <= context.now.monotonicNs: timeOut(waiter, &context)
         // A late write is applied, since the costly part is done.
         case .write, .check, .cellQuery, .proposal, .chosen, .probe:
-            serveLoaded(waiter.work, handle, &store, &context)
-        case .copy(let id, let node, let record, let fetches):
+            serve(waiter.work, handle, &store, &context)
+        case .copy(let copy):
             // A long copy must not be lost because its read has timed out.
-            if reads.rounds[id]?.isDetached != false, !store.copies.incoming.isEmpty,
+            if reads.rounds[copy.read]?.isDetached != false, !store.copies.incoming.isEmpty,
                 case let key = store.withEntry(handle, { $0.key }),
-                let delta = store.takeFetched(key, from: node),
+                let delta = store.takeFetched(key, from: copy.node),
                 store.copies.complete(holding: delta.head) != nil
             {
                 _ = store.merge(delta, into: handle, .pushed, &context)
             }
-            mergeCopy(record, of: id, from: node, fetches: fetches, &store, &context)
+            mergeCopy(copy, &store, &context)
         }
+    }
+
+    mutating func mergeCopy(
+        _ copy: StoreWaiters.PeerCopy, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        conclude(reads.merge(copy, &locks, &storeWaiters, &store, &context), &store, &context)
+    }
+
+    /// Starts an overwrite's second round, after loading its object if need be.
+    mutating func supersede(
+        _ overwrite: IncompleteOverwrite, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        let round = overwrite.round
+        if let handle = store.find(round.key, &context) {
+            return supersede(overwrite, handle, &store, &context)
+        }
+        let token = storeWaiters.add(
+            .supersede(overwrite), bytes: round.record.count,
+            deadlineNs: round.deadlineNs + IncompleteOverwrite.reportWaitNs,
+            nowNs: context.now.monotonicNs
+        ) { store.load(round.key, for: $0, &context) }
+        if token == nil { overwrite.fail(&replies, &context) }
+    }
+
+    private mutating func supersede(
+        _ overwrite: IncompleteOverwrite, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard let second = overwrite.supersede(handle, &store, &context) else {
+            return overwrite.fail(&replies, &context)
+        }
+        if let queue = queues.queue(of: second.key), case .reading(let id) = queues[queue].state {
+            reads.markStale(id)
+        }
+        writes.replicate(
+            second, of: nil, context.routing.unreachedPlaces(of: second.replicas), &replies, &store,
+            &context)
     }
 
     /// A key's hints are known, or the disk had no room to read them.
@@ -170,7 +170,7 @@ extension Coordination {
                 {
                     replies.answerUnreadable(request, from: object, copies: copies, &context)
                 } else {
-                    refuse(request, reply, refusal, &context)
+                    replies.refuse(request, reply, refusal, &context)
                 }
             }
         }
@@ -182,8 +182,11 @@ extension Coordination {
         let work = storeWaiters.take(token).work
         switch work {
         case .queue(let queue):
-            if queues[queue].state == .loading(token) { interruptLanes(of: queue, &context) }
-        case .supersede(let overwrite): undo(overwrite.round, isDropped: isFlush, &context)
+            guard queues[queue].state == .loading(token) else { return }
+            for lane in queues.waitingLanes(of: queue) { queues.park(lane, .line(.restart)) }
+            queues.endState(of: queue)
+        case .supersede(let overwrite):
+            writes.undo(overwrite.round, isDropped: isFlush, &replies, &context)
         case .write, .check, .cellQuery, .proposal, .chosen, .probe, .copy, .logged:
             reject(work, .epoch, &context)
         }
@@ -206,9 +209,9 @@ extension Coordination {
         case .chosen: break
         case .cellQuery(let link, let id, _), .probe(let link, let id):
             context.refuse(id, refusal, link)
-        case .copy(let id, let node, _, _): notices.post(.copyFailed(read: id, node), &context)
+        case .copy(let copy): notices.post(.copyFailed(read: copy.read, copy.node), &context)
         case .logged(let write): logs.finish(write, isApplied: false, &queues, &context)
-        case .supersede(let overwrite): fail(overwrite, &context)
+        case .supersede(let overwrite): overwrite.fail(&replies, &context)
         }
     }
 }

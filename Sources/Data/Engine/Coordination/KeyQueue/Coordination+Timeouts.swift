@@ -63,18 +63,6 @@ extension Coordination {
             .map { !queues[$0].command.needsRead(round.replicas) } ?? true
     }
 
-    /// Stops a load, or the wait for an overwrite, that no lane waits for any more. A read ends by
-    /// its own timeout.
-    mutating func endWaitIfUnneeded(_ queue: QueueID, _ store: inout ReplicaStore) {
-        guard queues[queue].waiting.count == 0 else { return }
-        switch queues[queue].state {
-        case .idle, .reading: return
-        case .loading(let token): storeWaiters.cancel(token, &store)
-        case .awaitingWrite: break
-        }
-        queues.endState(of: queue)
-    }
-
     /// Rejects the commands at the front of a lane whose deadline has passed since the last tick.
     mutating func rejectLateHeads(of lane: LaneID, _ context: inout ShardContext) {
         while let head = queues[lane].commands.first,
@@ -96,13 +84,13 @@ extension Coordination {
             if case .loading = state {
                 context.counters.lateDrops += 1
                 let ns = context.now.monotonicNs - command.arrivedNs
-                refuse(request, CoordinationError.diskTimeout(ns: ns), .late, &context)
+                replies.refuse(request, CoordinationError.diskTimeout(ns: ns), .late, &context)
             } else if let round = reads.round(of: state), command.needsRead(round.replicas) {
                 if isServed { for node in round.awaitedNodes { context.noteTimeout(of: node) } }
                 let shortfall = isServed ? round.quorum.shortfall : nil
-                rejectRead(command, shortfall, round.replicas, &context)
-            } else if proposals.table.contains(request.key) || context.routing.usesBallots {
-                rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
+                replies.rejectRead(command, shortfall, round.replicas, &context)
+            } else if proposer.contains(request.key) || context.routing.usesBallots {
+                replies.rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
             } else {
                 replies.rejectUnasked(command, mayHaveRun: true, &context)
             }
@@ -110,40 +98,32 @@ extension Coordination {
         case .forwardedBatch, .line(.ownWrite), .line(.quorum):
             replies.rejectUnasked(command, mayHaveRun: false, &context)
         case .line(.doubt):
-            rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
+            replies.rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
         case .line(.retry) where replies.failedWrites.awaitsProbe(request, &context):
-            rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
+            replies.rejectForQuorum(request.origin, CoordinationError.stillFailing, &context)
         case .line(.retry)
-        where lockService.intents.contains(request.key) || command.lock.busyUntilNs > 0:
-            rejectForQuorum(
+        where locks.intents.contains(request.key) || command.lock.busyUntilNs > 0:
+            replies.rejectForQuorum(
                 request.origin,
                 .error("NOQUORUM", .notDone, "the key is locked by an unfinished transaction"),
                 &context)
         case .line(.retry)
-        where awaitsStalledReplica(command, context.routing.replicas(of: request.key), &context):
-            rejectRead(command, nil, context.routing.replicas(of: request.key), &context)
+        where command.awaitsStalledReplica(of: context.routing.replicas(of: request.key), context):
+            replies.rejectRead(command, nil, context.routing.replicas(of: request.key), &context)
         case .line(.retry) where command.lock.wasOutvoted || command.lock.wasRefused:
-            rejectForQuorum(request.origin, CoordinationError.lockTimeout, &context)
+            replies.rejectForQuorum(request.origin, CoordinationError.lockTimeout, &context)
         case .line(.log), .line(.retry):
-            rejectForQuorum(request.origin, CoordinationError.logBusy, &context)
-        case .line(.heldWrites): respond(to: request.origin, CoordinationError.writesHeld, &context)
+            replies.rejectForQuorum(request.origin, CoordinationError.logBusy, &context)
+        case .line(.heldWrites):
+            replies.respond(to: request.origin, CoordinationError.writesHeld, &context)
         case .line(.epochGate):
             context.counters.quorumFailures += 1
-            refuse(request, CoordinationError.epochUnconfirmed, .late, &context)
+            replies.refuse(request, CoordinationError.epochUnconfirmed, .late, &context)
         case .line(.nextPass), .line(.disk):
             if case .peer = request.origin { return replies.dropLate(request.origin, &context) }
             context.counters.overloads += 1
-            respond(to: request.origin, CoordinationError.noTurn, &context)
+            replies.respond(to: request.origin, CoordinationError.noTurn, &context)
         }
-    }
-
-    /// Has `outwaitTransaction` look at a command well before its deadline, so that it has time to
-    /// run whenever its turn comes.
-    mutating func setTimerToOutwait(_ id: EntryID, _ context: borrowing ShardContext) {
-        let command = queues[id].command
-        let leftMs = min(command.request.consistency.timeoutMs, context.settings.extensionMs) / 2
-        let atNs = command.deadlineNs - UInt64(leftMs) * 1_000_000
-        queues.setTimer(of: id, atNs: min(atNs, queues[id].timerNs))
     }
 
     /// A command's timer has run out. Returns whether it waits for a transaction, and gets more
@@ -154,28 +134,86 @@ extension Coordination {
     ) -> Bool {
         let (command, lane) = (queues[id].command, queues[id].lane)
         let (key, queue) = (command.request.key, queues[lane].queue)
-        guard command.request.kind != .step else { return false }
+        guard !command.request.continuesBranch else { return false }
         let isHeld =
-            lockService.intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
+            locks.intents.isWorthWaiting(for: key) || logs.isLockedByRunningTransaction(key)
             || precomputations.isPrecomputing(key) || isInLine(command, &context)
         guard case .peer = command.request.origin else {
             guard isHeld, command.request.consistency.waitMs < KeyQueues.waitMsMax else {
                 return false
             }
             queues.extendTimeouts(in: lane, by: context.settings.extensionMs, context.now)
-            setTimerToOutwait(id, context)
+            queues.setTimerToOutwait(id, context)
             return true
         }
         guard
             isHeld
-                || lockService.keyLocks.claimsEndNs(on: key, except: command.request.claim?.id)
+                || locks.keyLocks.claimsEndNs(on: key, except: command.request.claim?.id)
                     != nil
         else { return false }
         for entry in queues.commands(in: lane) {
-            refuse(dequeue(entry).request, CoordinationError.lockTimeout, .locked, &context)
+            replies.refuse(dequeue(entry).request, CoordinationError.lockTimeout, .locked, &context)
         }
         queues.close(lane)
         if queues.queue(of: key) != nil { endWaitIfUnneeded(queue, &store) }
         return true
     }
+
+    /// Whether the command waits for its turn among coordinators that are making progress.
+    private mutating func isInLine(_ command: PendingCommand, _ context: inout ShardContext) -> Bool
+    {
+        if context.now.monotonicNs < command.lock.busyUntilNs { return true }
+        let key = command.request.key
+        guard context.isGlobal(key),
+            command.request.consistency.timeoutMs >= context.settings.requestTimeoutMs / 2,
+            let queue = queues.queue(of: key),
+            proposer.contains(key)
+                || reads.round(of: queues[queue].state)?.round.plan.isOfMajority == true
+        else { return false }
+        let replicas = context.routing.replicas(of: key)
+        return replicas.isMajority(
+            context.routing.peers(in: replicas, asFitAs: .noSpace).union(replicas.ownPlace))
+    }
+
+    // MARK: Heavy work
+
+    /// Gives postponed lanes their turns, as far as the pass has room.
+    mutating func resumeHeavyWork(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        let (nowNs, bounds) = (context.now.monotonicNs, context.work.bounds)
+        guard heavyWork.wakeNs <= nowNs else { return }
+        // A command that starts with a load or a read spends nothing until that has ended.
+        var planned = context.work.spent
+        while max(planned, context.work.spent) < bounds.passMax {
+            let stalled = queues.first(in: .disk).flatMap {
+                let isReady = workload(ofHeadOf: $0, &store).bytes < context.work.writeMax
+                return isReady ? $0 : nil
+            }
+            guard let lane = stalled ?? queues.first(in: .nextPass) else { break }
+            rejectLateHeads(of: lane, &context)
+            if let head = queues[lane].commands.first {
+                let work = workload(ofHeadOf: lane, &store)
+                planned += max(work.bytes, work.isCached ? bounds.leastOfOne : bounds.workMin)
+                // The node that forwarded a command keeps counting from its arrival.
+                switch queues[lane].source {
+                case .client, .shard: queues.restartTimeout(of: head, nowNs: nowNs)
+                case .peer: break
+                }
+            }
+            locks.recheckBusySteps(in: lane, leaving: .nextPass, &logs, &queues, &context)
+            advance(lane, Turn(isGranted: true), &store, &context)
+        }
+        heavyWork.endTurn(
+            nowNs: nowNs, awaitsPass: queues.first(in: .nextPass) != nil,
+            awaitsDisk: queues.first(in: .disk) != nil)
+    }
+
+    private mutating func workload(ofHeadOf lane: LaneID, _ store: inout ReplicaStore) -> (
+        bytes: Int, isCached: Bool
+    ) {
+        let request = queues[queues.head(of: lane)].command.request
+        let handle = store.peek(request.key)
+        let size = handle.map { store.size(of: $0, isPassSpent: false) } ?? 0
+        return (request.operation.workload(onValueOf: size), handle != nil)
+    }
+
 }

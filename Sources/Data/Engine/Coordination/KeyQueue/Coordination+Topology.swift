@@ -24,7 +24,7 @@ extension Coordination {
     mutating func interrupt(
         _ change: Routing.Change, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        dissolveBatches(&store, &context)
+
         if change.isFlush {
             backlog.discardWrites()
             giveUpDoubts(&store, &context)
@@ -34,18 +34,24 @@ extension Coordination {
         }
 
         forwarding.forgetRefusals()
-        interruptBranches(change, &store, &context)
+        participant.interrupt(change, &locks, &store, &context)
         logs.interrupt(change, &queues, &replies, &context)
         if injected(.keepsOldReplicas), !change.isFlush { return }
-        interruptWrites(change, &store, &context)
-        interruptRemoteWrites(change, &context)
+        for key in proposer.keys {
+            conclude(proposer.interrupt(key, change, &writes, &replies, &store, &context), &context)
+        }
+        for round in writes.interrupt(change, &replies, &store, &context) {
+            backlog.items.append(.interrupted(round))
+        }
         interruptReads(where: { change.concerns($0.replicas) }, &store, &context)
         interruptQueues(where: change.concerns, &store, &context)
     }
 
     /// Runs the interrupted lanes: as many as one pass may, and the rest in later passes.
     mutating func restart(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        if !undone.isEmpty { requeueUndone(&context) }
+        if !writes.undone.isEmpty {
+            for command in writes.takeUndone(&replies, &context) { requeue(command, &context) }
+        }
         var budget = suspension == nil ? context.settings.endingsMax : .max
         let lanes = queues.first(in: .restart) == nil ? [] : queues.allLanes
         for lane in lanes where queues[lane].wait == .line(.restart) {
@@ -59,25 +65,13 @@ extension Coordination {
         drainBacklog(&store, &context)
     }
 
-    private mutating func requeueUndone(_ context: inout ShardContext) {
-        let commands = exchange(&undone, with: []).sorted { $0.sequence > $1.sequence }
-        for (command, isOvertaken) in zip(commands, recentReplies.overtake(commands)) {
-            if isOvertaken {
-                respond(to: command.request.origin, CoordinationError.topologyChanging, &context)
-            } else {
-                requeue(command, &context)
-            }
-        }
-    }
-
     /// Puts a command whose round was undone ahead of those that its connection has sent since.
     private mutating func requeue(_ command: PendingCommand, _ context: inout ShardContext) {
         var command = command
         command.request.expireIfTicketed()
         command.request.classify(&context)
-        if command.request.kind == .stateDependent { command.lock.need = .none }
-        let lane = queues.lane(for: command.request) ?? queues.openLane(for: command.request)
-        queues.add(command, to: lane, atFront: true)
+        if command.request.locksKey, !command.request.opensBranch { command.lock.need = .none }
+        let lane = queues.prepend(command)
         if queues[lane].wait != .forwardedBatch { queues.park(lane, .line(.restart)) }
     }
 
@@ -95,10 +89,14 @@ extension Coordination {
         }
     }
 
-    /// The queue's read or load has been cancelled.
-    mutating func interruptLanes(of queue: QueueID, _ context: inout ShardContext) {
-        for lane in queues.waitingLanes(of: queue) { queues.park(lane, .line(.restart)) }
-        queues.endState(of: queue)
+    private mutating func interruptReads(
+        where isConcerned: (ReadRound) -> Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        reads.discardDetached(where: isConcerned, nowNs: context.now.monotonicNs)
+        for id in reads.ids(where: isConcerned) {
+            conclude(reads.end(id, .interrupted, &store, &context), &store, &context)
+        }
     }
 
     // MARK: Moves

@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletEssentials
 internal import MartletRecords
 internal import MartletReplication
@@ -127,6 +128,29 @@ struct PendingCommand: Sendable {
         return min(deadlineNs, now.monotonicNs + ns)
     }
 
+    /// The end of its locking round, which is also the lease of the locks.
+    func leaseEndNs(of round: KeyRound, atLeastNs: UInt64, _ context: borrowing ShardContext)
+        -> UInt64
+    {
+        let isGlobal = round.plan.isOfMajority && context.isGlobal(request.key)
+        return max(
+            request.consistency.stallMs > 0 ? attemptEndNs(context.now) : atLeastNs,
+            context.deadlineNs(
+                timeoutMs: isGlobal ? LockPlan.waitMsMax : context.settings.requestTimeoutMs))
+    }
+
+    /// When it stops waiting for held writes, so that a read can still succeed. A decision about
+    /// those normally takes a few round trips.
+    var holdLimitNs: UInt64 {
+        arrivedNs + UInt64(min(request.consistency.timeoutMs / 2, 1000)) * 1_000_000
+    }
+
+    /// Whether its round leaves copies that differ to its write.
+    @inline(__always) var mayWriteInsteadOfRepair: Bool {
+        request.operation.kind != .read && !request.isTransactionStep && !request.isRecovery
+            && !lock.hasSkippedRepair
+    }
+
     /// Whether it makes another attempt after one that a stall has ended.
     func outlastsStall(_ now: Now) -> Bool {
         request.consistency.silenceMs > 0 && now.monotonicNs < deadlineNs
@@ -149,16 +173,20 @@ struct LockState: Sendable {
     var need = Need.none
     /// Whether a replica has refused or delayed its round.
     var wasRefused = false
-    /// Whether a round that held locks has given way to a transaction: see `RoundLocks.isInOrder`.
+    /// Whether a round that held locks has given way to a transaction: see `LockPlan.isInOrder`.
     var locksInOrder = false
     /// Whether replicas have refused its proposal although it had locks.
     var wasOutvoted = false
-    /// Whether it has shared a proposal that was too large, or has left a `BatchRound`.
+    /// Whether it has shared a proposal that was too large.
     var isAlone = false
+    /// Whether a round has left a repair to its write, which may not have come.
+    var hasSkippedRepair = false
     /// The places that have failed its majority rounds.
     var avoided = PlaceSet()
     /// Those of them that are unverified, or cannot read the key.
     var lostCopies = PlaceSet()
     /// Until when a transaction at another replica counts as holding its key.
     var busyUntilNs: UInt64 = 0
+    /// See `Branch.loggedExpiryMs`.
+    var expiryMs: UInt64 = 0
 }

@@ -89,10 +89,17 @@ struct KeyQueues: Sendable {
         }
     }
 
+    /// Whether no other command waits for the request's key.
+    @inline(__always)
+    func isAlone(_ request: Request) -> Bool {
+        guard let queue = queue(of: request.key) else { return true }
+        return queues[queue].laneCount == 1
+            && lane(for: request).map { lanes[$0].commands.count } == 1
+    }
     @inline(__always)
     private static func purpose(of request: Request) -> KeyLane.Purpose {
-        if injected(.queuesStepsBehindWaiters), request.kind == .step { return .commands }
-        return request.kind == .step ? .steps : request.isRecovery ? .recoveries : .commands
+        if injected(.queuesStepsBehindWaiters), request.continuesBranch { return .commands }
+        return request.continuesBranch ? .steps : request.isRecovery ? .recoveries : .commands
     }
 
     /// All lanes, in the order in which their heads arrived. Scans the slab.
@@ -148,7 +155,6 @@ struct KeyQueues: Sendable {
         return queue
     }
 
-    /// - Parameter atFront: it has run before, and a topology change has undone that.
     @discardableResult
     mutating func add(
         _ command: consuming PendingCommand, to lane: LaneID, atFront: Bool = false
@@ -164,6 +170,12 @@ struct KeyQueues: Sendable {
         return id
     }
 
+    /// Puts a command that has run before ahead of what its connection has sent since.
+    mutating func prepend(_ command: PendingCommand) -> LaneID {
+        let lane = lane(for: command.request) ?? openLane(for: command.request)
+        add(command, to: lane, atFront: true)
+        return lane
+    }
     /// Takes a command out. Its lane stays open, even if it is empty now.
     mutating func remove(_ id: EntryID) -> PendingCommand {
         let command = exchange(&entries[id].command, with: vacant)
@@ -248,6 +260,19 @@ struct KeyQueues: Sendable {
         body(&entries[id].command.request)
     }
 
+    /// Changes what the head of each lane that waits for the key has learned.
+    mutating func updateLocks(ofHeadsIn queue: QueueID, _ body: (inout LockState) -> Void) {
+        for lane in waitingLanes(of: queue) { body(&entries[head(of: lane)].command.lock) }
+    }
+
+    /// For an injected bug.
+    mutating func letReadOvertake(in lane: LaneID) {
+        guard let second = next(after: head(of: lane)), isServed(second),
+            entries[second].command.request.operation.kind == .read,
+            entries[head(of: lane)].command.request.operation.kind != .read
+        else { return }
+        swapFirstTwo(in: lane)
+    }
     /// For an injected bug: the first two commands of the lane change places.
     mutating func swapFirstTwo(in lane: LaneID) {
         let first = head(of: lane)
@@ -312,6 +337,14 @@ struct KeyQueues: Sendable {
         lanes[lane].wait = .key
     }
 
+    @inline(__always)
+    mutating func unassignRead(on queue: QueueID) {
+        var next = queues[queue].waiting.first
+        while let lane = next {
+            next = self.next(after: lane)
+            lanes[lane].wait = .key
+        }
+    }
     // MARK: Timers
 
     /// A timer starts at its command's deadline.
@@ -320,6 +353,16 @@ struct KeyQueues: Sendable {
         firstTimerNs = min(firstTimerNs, atNs)
     }
 
+    /// Has a command that may wait for a transaction looked at well before its deadline, so that it
+    /// has time to run whenever its turn comes.
+    mutating func setTimerToOutwait(_ id: EntryID, _ context: borrowing ShardContext) {
+        let leftMs =
+            min(entries[id].command.request.consistency.timeoutMs, context.settings.extensionMs) / 2
+        setTimer(
+            of: id,
+            atNs: min(
+                entries[id].command.deadlineNs - UInt64(leftMs) * 1_000_000, entries[id].timerNs))
+    }
     mutating func restartTimeout(of id: EntryID, nowNs: UInt64) {
         entries[id].command.arrivedNs = nowNs
     }

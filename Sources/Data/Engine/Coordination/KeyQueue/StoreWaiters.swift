@@ -1,6 +1,7 @@
 internal import MartletEssentials
 internal import MartletPeerProtocol
 internal import MartletRecords
+internal import MartletReplication
 
 /// What Coordination's `WaiterToken`s stand for while the store loads an object.
 ///
@@ -18,6 +19,7 @@ struct StoreWaiters: Sendable {
         /// Whether `node` wants to know what the write does not supersede.
         let wantsReport: Bool
         var usesReserve = false
+        var isChosen = false
         /// How often it has waited for missing cells.
         var fetches: UInt8 = 0
     }
@@ -42,6 +44,13 @@ struct StoreWaiters: Sendable {
         var fetches: UInt8 = 0
     }
 
+    /// A replica's response to a read, which may wait for the cells that this replica lacks.
+    struct PeerCopy: Sendable {
+        let read: UInt64
+        let node: NodeNumber
+        let record: [UInt8]
+        var fetches: UInt8 = 0
+    }
     enum Work: Sendable {
         /// Its commands have their own timers.
         case queue(QueueID)
@@ -52,8 +61,7 @@ struct StoreWaiters: Sendable {
         /// The notice of an intent.
         case chosen(Ballot)
         case probe(LinkID, id: UInt64)
-        /// A replica's response to a read, which waits for the cells that this replica lacks.
-        case copy(read: UInt64, from: NodeNumber, record: [UInt8], fetches: UInt8)
+        case copy(PeerCopy)
         indirect case supersede(IncompleteOverwrite)
         indirect case logged(LoggedWrite)
 
@@ -62,7 +70,7 @@ struct StoreWaiters: Sendable {
         /// The bytes that it holds.
         var size: Int {
             if case .write(let write) = self { return write.record.count }
-            if case .copy(_, _, let record, _) = self { return record.count }
+            if case .copy(let copy) = self { return copy.record.count }
             if case .logged(let write) = self { return write.record.count }
             if case .proposal(let proposal) = self { return proposal.write.record.count }
             return 0
@@ -178,5 +186,46 @@ struct StoreWaiters: Sendable {
         add(work, bytes: work.size, nowNs: context.now.monotonicNs) {
             store.awaitCells(of: handle, from: node, for: $0, &context) ? 0 : nil
         } != nil
+    }
+}
+
+/// Intents whose keys may have to be loaded.
+extension StoreWaiters {
+    /// Without room for the key's load, the intent stays open and is finished later.
+    mutating func mergeIntent(
+        of key: ObjectKey, chosenAt ballot: Ballot, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        guard store.acceptor.contains(key) else { return }
+        if let handle = store.peek(key) {
+            return store.mergeIntent(chosenAt: ballot, handle, &context)
+        }
+        _ = add(.chosen(ballot), bytes: 0, nowNs: context.now.monotonicNs) {
+            store.load(key, for: $0, &context)
+        }
+    }
+
+    /// Rule 8. Returns the keys whose intents have stayed open for a second, and need a settlement.
+    mutating func reviewIntents(_ store: inout ReplicaStore, _ context: inout ShardContext)
+        -> [ObjectKey]
+    {
+        store.acceptor.dropMoved(&context)
+        return store.acceptor.review(&context).filter { key in
+            guard !store.dropIfPurged(intentOf: key, &context),
+                let ballot = store.acceptor[key]?.proposal.ballot
+            else { return false }
+            let replicas = context.routing.replicas(of: key)
+            var left = PlaceSet()
+            for place in 0..<replicas.holders where !context.routing.isLost(replicas.nodes[place]) {
+                left.insert(place)
+            }
+            guard replicas.holders == 1 || !replicas.isMajority(left) else {
+                return context.hasMajority(replicas)
+            }
+            // The only replica is a majority. And once a majority is lost for good, this may be the
+            // last copy of an acknowledged write.
+            mergeIntent(of: key, chosenAt: ballot, &store, &context)
+            return false
+        }
     }
 }

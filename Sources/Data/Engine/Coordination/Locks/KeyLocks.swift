@@ -49,8 +49,17 @@ struct KeyLocks: Sendable {
 
         /// - Parameter timeoutMs: how long it may wait. Its lease starts when it is granted.
         init(owner: Owner, mode: LockMode, timeoutMs: UInt32, check: Check? = nil, _ now: Now) {
+            self.init(
+                owner: owner, mode.claim, isExclusive: mode.isExclusive, timeoutMs: timeoutMs,
+                check, now)
+        }
+
+        init(
+            owner: Owner, _ claim: TransactionClaim?, isExclusive: Bool = true, timeoutMs: UInt32,
+            _ check: Check?, _ now: Now
+        ) {
             (self.owner, self.check, sinceNs) = (owner, check, now.monotonicNs)
-            (isExclusive, claim) = (mode.isExclusive, mode.claim)
+            (self.isExclusive, self.claim) = (isExclusive, claim)
             let ms = UInt64(timeoutMs) + (claim.map { UInt64($0.leaseMs) + 100 } ?? 0)
             expiresNs = now.monotonicNs + ms * 1_000_000
         }
@@ -134,11 +143,10 @@ struct KeyLocks: Sendable {
         }
     }
 
-    /// The owner of the lock that the transaction has through this connection.
-    func owner(for id: TransactionID, through link: LinkID, on key: ObjectKey) -> Owner? {
+    func owner(on key: ObjectKey, where matches: (Lock) -> Bool) -> Owner? {
         var owner: Owner?
         _ = contains(on: key) { lock in
-            if lock.claim?.id == id, lock.isGranted, lock.owner.link == link { owner = lock.owner }
+            if matches(lock) { owner = lock.owner }
             return owner != nil
         }
         return owner

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
@@ -40,7 +41,7 @@ extension LockService {
     /// The same for a transaction that waits for another, once.
     mutating func extendWaitOfClaim(_ id: EntryID, _ now: Now, _ queues: inout KeyQueues) {
         let command = queues[id].command
-        guard command.request.kind == .begin, command.arrivedNs == now.monotonicNs else {
+        guard command.request.opensBranch, command.arrivedNs == now.monotonicNs else {
             return
         }
         let extraMs = waitForClaimsMs(command.request, now)
@@ -62,7 +63,7 @@ extension LockService {
     mutating func awaitDecision(
         _ request: Request, _ replies: inout Replies, _ context: inout ShardContext
     ) -> Coordination.Step? {
-        guard request.kind != .step, intents.blocks(request.key, isOrdered: true, &context)
+        guard !request.continuesBranch, intents.blocks(request.key, isOrdered: true, &context)
         else { return nil }
         guard request.claim?.mayWait == false else { return .wait(.retry) }
         replies.respond(to: request.origin, TransactionStep.busy, &context)
@@ -72,16 +73,31 @@ extension LockService {
     /// Whether a round's result may lack a committed write of which this replica has the intent.
     @inline(never)
     mutating func hasMissedIntent(
-        _ result: ReadRound.Result, _ queues: inout KeyQueues, _ store: inout ReplicaStore,
+        _ result: ReadRound.Result, on key: ObjectKey, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> Bool {
-        let key = queues[result.queue].key
+
         guard intents.contains(key) else { return false }
         return intents.blocks(key, isOrdered: true, &context)
-            || !result.lockedPlaces.isEmpty
+            || result.round.hasLocks
                 && intents.isPrepared(key, beyond: store.copy(of: result.handle))
     }
 
+    /// Whether no writer has the key, and it is as it was when an optimistic read's command began.
+    @inline(never)
+    func isStable(
+        _ key: ObjectKey, sinceNs: UInt64, _ handle: CacheHandle, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        let now = context.now
+        // Otherwise one read that takes locks would make the others on its keys take them too.
+        if keyLocks.contains(on: key, where: { $0.claim?.mayWrite == true }) { return false }
+        if injected(.readsYoungValues) { return true }
+        if store.mayHaveChanged(handle, sinceNs: sinceNs, &context) { return false }
+        guard sinceNs < now.monotonicNs else { return true }
+        let startMs = now.wallMs - min(now.wallMs, (now.monotonicNs - sinceNs) / 1_000_000 + 1)
+        return !store.withObject(handle) { $0.hasExpired(afterMs: startMs, untilMs: now.wallMs) }
+    }
     /// Answers a `begin` that may not wait, if another transaction has or wants its key.
     mutating func rejectIfBusy(
         _ request: Request, _ logs: inout PartitionLogs, _ replies: inout Replies,

@@ -94,6 +94,7 @@ struct StalledPeers: Sendable {
     ) -> UInt64 {
         probeCount += 1
         let id = FlightKind.read.unusedID(probeCount)
+        context.slowPeers.noteRequest(id, to: node, context.now)
         context.send(
             .probe(id: id, key: PeerKey(key)), to: node, about: context.routing.replicas(of: key))
         return id

@@ -29,8 +29,8 @@ struct StartupLinks: Sendable {
     func delays(_ command: PendingCommand, _ replicas: ReplicaSet, nowNs: UInt64) -> Bool {
         let request = command.request
         let locks =
-            request.kind == .begin || command.lock.need == .behindLock
-            || request.kind == .stateDependent && command.lock.need == .none
+            request.opensBranch || command.lock.need == .behindLock
+            || request.locksKey && command.lock.need == .none
         guard locks,
             nowNs < command.arrivedNs + UInt64(request.consistency.timeoutMs) * 250_000
         else { return false }

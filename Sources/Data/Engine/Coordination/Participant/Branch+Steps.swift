@@ -25,13 +25,19 @@ extension Branch {
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
         var scope = EvaluationScope(
-            hasSeenAll: isComplete, isInBranch: true, hasOwnClock: hasWrites)
-        var needsReserve = false
-        var evaluation = Evaluator.evaluate(request, onLarge: &staged.entry, in: scope, &context)
+            hasSeenAll: isComplete || round.isDirect && !hasWrites, isInBranch: true,
+            hasOwnClock: hasWrites)
+        var (evaluation, needsReserve) = (evaluate(request, in: scope, &context), false)
         if usesReserve, case .reply(CoordinationError.diskFull, _) = evaluation {
-            needsReserve = true
-            scope = EvaluationScope(isInBranch: true, usesReserve: true)
-            evaluation = Evaluator.evaluate(request, onLarge: &staged.entry, in: scope, &context)
+            (evaluation, needsReserve) = (
+                evaluate(
+                    request, in: EvaluationScope(isInBranch: true, usesReserve: true), &context),
+                true
+            )
+        }
+        if round.isDirect, request.operation.mayBeRedundant, case .reply = evaluation {
+            scope.hasSeenAll = false
+            if case .write = evaluate(request, in: scope, &context) { hasSkippedWrite = true }
         }
         context.now = now
         var result: Reply
@@ -41,9 +47,10 @@ extension Branch {
             guard reply != CoordinationError.diskFull, reply != TransactionStep.boundExceeded else {
                 return reply
             }
-            context.counters.reads += 1
-            if request.operation.kind == .read { context.counters.noteLookup(isFound: isFound) }
+            context.counters.noteRead(request, isFound: isFound)
             result = reply
+        // A majority would choose it, and the rest would not confirm what it has left out.
+        case .write where hasSkippedWrite: return TransactionStep.lost
         case .write(let reply, let mutation):
             let existed = staged.entry.object.isLive(nowMs: context.ttlClockMs(at: nowMs))
             stage(mutation, &self, &context)
@@ -77,6 +84,12 @@ extension Branch {
         return runResult(result, space: space).reply
     }
 
+    @inline(__always)
+    private mutating func evaluate(
+        _ request: Request, in scope: EvaluationScope, _ context: inout ShardContext
+    ) -> Evaluation {
+        Evaluator.evaluate(request, onLarge: &staged.entry, in: scope, &context)
+    }
     /// The record of a string holds all of it, whereas that of a large collection is a patch.
     private mutating func charge(sent: Int, _ context: inout ShardContext) {
         chargedBytes += sent
@@ -107,7 +120,7 @@ extension Branch {
         toPrepare request: Request, _ context: inout ShardContext
     ) -> Reply? {
         if let refusal = refusalByRecordSize(context) { return refusal }
-        let (replicas, size) = (locks.replicas, staged.base.payloadSize)
+        let (replicas, size) = (round.replicas, staged.base.payloadSize)
         guard hasWrites,
             !context.routing.unreachedPlaces(of: replicas).isEmpty
                 || request.lacksRegion(of: replicas, context)

@@ -8,7 +8,7 @@ internal import MartletRecords
 /// One key of a `Transaction`, at the coordinator that has locked it.
 struct Branch: InFlight {
     let id: TransactionID
-    let locks: HeldLocks
+    var round: KeyRound
     var staged: StagedObject
     /// The time that its commands see: as in Redis, no key expires during a transaction.
     var nowMs: UInt64
@@ -16,14 +16,21 @@ struct Branch: InFlight {
     var hasLaterClock = false
     let startedNs: UInt64
     var expiresNs: UInt64
-    /// No earlier than the expiry that a partition log has removed just before the lock; or 0.
+    /// No earlier than the expiry that a write has recorded just before the lock; or 0.
     var loggedExpiryMs: UInt64 = 0
     /// Its writes, once it is prepared.
     var record: [UInt8]?
+    /// The ID under which `Preparations` has sent that; 0 for none.
+    var preparation: UInt64 = 0
+    /// The digest of its base, if it is direct.
+    var baseFingerprint: UInt64 = 0
     var isRecovering = false
     var isRenewable = true
     /// Whether every primary has shown its copy.
     var isComplete = false
+    /// Whether it is direct and has left out a write as redundant, which every primary must
+    /// confirm.
+    var hasSkippedWrite = false
     var wantsDurability = false
     /// Of all its writes.
     var needs = WriteNeeds(.deletion, isPartial: true)
@@ -52,11 +59,11 @@ struct Branch: InFlight {
 
     /// Gives its writes their version, which closes every intent that its locks have not shown.
     mutating func stamp(_ context: borrowing ShardContext) {
-        guard hasWrites, !locks.ballot.isZero else { return }
+        guard hasWrites, !round.ballot.isZero else { return }
         let scope = context.scope(of: key)
         staged.stamp(
             .init(
-                scope: scope, ballot: locks.ballot,
+                scope: scope, ballot: round.ballot,
                 receipts: staged.base.versions.receipts(in: scope)))
     }
 
@@ -72,10 +79,12 @@ struct Branch: InFlight {
     var hasWrites: Bool { staged.lastDot != nil }
 
     /// Whether it has writes that no intent or decision protects from others.
-    var commitsByProposal: Bool { locks.isProposing && hasWrites && !isPrepared }
+    var commitsByProposal: Bool { round.plan.isProposing && hasWrites && !isPrepared }
 
-    /// Whether the replicas that it has locked are a majority, as an only replica is.
-    var hasMajority: Bool { locks.replicas.isMajority(locks.places) }
+    /// What is left of its lease.
+    func leaseMs(_ now: Now) -> UInt32 {
+        UInt32(clamping: (expiresNs - min(expiresNs, now.monotonicNs)) / 1_000_000)
+    }
 
     /// The bytes that its writes add, for `SpaceBalance`; negative if they consume data.
     var growth: Int {

@@ -9,11 +9,16 @@ internal import MartletRecords
 /// A step must reach its branch even if the key's reachable primaries have changed since `begin`.
 /// Otherwise the branch would keep its locks for the whole lease.
 struct BranchHosts: Sendable {
+    /// Several transactions may have direct branches of one key, at different replicas.
+    private struct Name: Hashable {
+        let key: ObjectKey
+        let id: TransactionID
+    }
     /// Only failures leave entries behind, and losing one only costs time.
     private static let countMax = 1 << 18
 
     /// Looked up and never iterated.
-    private var hosts: [ObjectKey: (id: TransactionID, node: NodeNumber)] = [:]
+    private var hosts: [Name: NodeNumber] = [:]
 
     /// Until when new branches avoid a node that had no space for one. Looked up, never iterated.
     private var fullUntilNs: [NodeNumber: UInt64] = [:]
@@ -23,10 +28,9 @@ struct BranchHosts: Sendable {
 
     func host(for request: Request) -> NodeNumber? {
         if injected(.reroutesSteps) { return nil }
-        guard !hosts.isEmpty, request.mayBeForwarded, let step = request.operation.transactionStep,
-            let host = hosts[request.key], host.id == step.id
+        guard !hosts.isEmpty, request.mayBeForwarded, let step = request.operation.transactionStep
         else { return nil }
-        return host.node
+        return hosts[Name(key: request.key, id: step.id)]
     }
 
     mutating func note(_ reply: Reply, to request: Request, from node: NodeNumber, nowNs: UInt64) {
@@ -35,7 +39,7 @@ struct BranchHosts: Sendable {
         case .begin:
             guard case .success = StepResult.Begin.decode(reply) else { return }
             if hosts.count >= Self.countMax { hosts.removeAll() }
-            hosts[request.key] = (step.id, node)
+            hosts[Name(key: request.key, id: step.id)] = node
         case .commit: if case .success = StepResult.Commit.decode(reply) { forget(request) }
         case .release: forget(request)
         case .run:
@@ -46,7 +50,10 @@ struct BranchHosts: Sendable {
     }
 
     mutating func forget(_ request: Request) {
-        if host(for: request) != nil { hosts[request.key] = nil }
+        guard host(for: request) != nil, let step = request.operation.transactionStep else {
+            return
+        }
+        hosts[Name(key: request.key, id: step.id)] = nil
     }
 }
 

@@ -9,8 +9,6 @@ struct Branches: Sendable {
     private var table = KeyTable<Branch>()
     /// No lease ends earlier.
     private var firstExpiryNs = UInt64.max
-    /// When each peer last became unreachable. Looked up and never iterated.
-    var driversLostNs: [NodeNumber: UInt64] = [:]
 
     @inline(__always) var isEmpty: Bool { table.isEmpty }
     var all: [Branch] { table.values }
@@ -29,7 +27,7 @@ struct Branches: Sendable {
     }
 
     func hasLocks(ofRound round: UInt64, on key: ObjectKey) -> Bool {
-        table.index(of: key).map { table.values[$0].locks.round } == round
+        table.index(of: key).map { table.values[$0].round.id } == round
     }
 
     /// The branches whose leases have ended. Scans the table only if one may have.
@@ -37,16 +35,6 @@ struct Branches: Sendable {
         guard firstExpiryNs <= nowNs else { return [] }
         firstExpiryNs = all.lazy.map(\.expiresNs).filter { $0 > nowNs }.min() ?? .max
         return all.filter { $0.expiresNs <= nowNs }
-    }
-
-    /// A driver that has restarted while its command waited would never end the branch.
-    @inline(__always)
-    func isDriverPresent(_ driver: NodeNumber, since ns: UInt64, _ context: borrowing ShardContext)
-        -> Bool
-    {
-        if driver == context.routing.node { return true }
-        guard ns >= driversLostNs[driver] ?? 0 else { return false }
-        return context.routing.canReach(driver)
     }
 
     mutating func add(_ branch: consuming Branch) {

@@ -4,6 +4,7 @@ internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
+internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
@@ -48,8 +49,9 @@ struct Intents: Sendable {
     /// The write may only be waiting for the disk.
     private static let graceNs: UInt64 = 30_000_000
     private static let retryNs: UInt64 = 500_000_000
-    /// As long as a command waits for a key.
-    private static let droppedKeptNs = UInt64(KeyQueues.waitMsMax) * 1_000_000
+    private static let repairedAtOnceMax = 256
+    /// The record of a key that the transaction has only read. No object is encoded like it.
+    static let unchanged: [UInt8] = [0]
     /// Room for two of the largest transactions.
     private static let (countMax, bytesMax) = (1 << 18, 1 << 30)
     private static let valueSizeMax = 1 << 20
@@ -62,13 +64,25 @@ struct Intents: Sendable {
     /// Looked up, or iterated in sorted order.
     private var doubts: [TransactionID: Doubt] = [:]
     private var bytes = 0
-    /// When a recovery last dropped an intent of each key. Looked up and never iterated.
-    private var droppedNs: [ObjectKey: UInt64] = [:]
-    private var lastDroppedNs: UInt64 = 0
-
+    /// When a recovery last dropped an intent of each key, until the key has been repaired.
+    private var droppedNs = KeyTable<UInt64>()
+    private var nextRepair: (ns: UInt64, index: Int) = (0, 0)
     @inline(__always) var isEmpty: Bool { byKey.isEmpty }
     @inline(__always) var doubtCount: Int { doubts.count }
-    var isFull: Bool { byKey.count >= Self.countMax || bytes >= Self.bytesMax }
+    var isFull: Bool { byKey.count + droppedNs.count >= Self.countMax || bytes >= Self.bytesMax }
+    var keys: [ObjectKey] { byKey.keys }
+
+    /// Why no further intent is stored for a peer; nil if it is.
+    func refusal(_ context: borrowing ShardContext) -> PeerMessage.Refusal? {
+        !context.space.allows(.reserve) ? .diskFull : isFull ? .overloaded : nil
+    }
+
+    /// Whether this replica's copy lacks no write that it was prepared for.
+    @inline(__always)
+    func isClear(_ key: ObjectKey) -> Bool {
+        if injected(.directAfterDrop) { return !contains(key) }
+        return !contains(key) && !wasDropped(on: key, sinceNs: 0)
+    }
 
     func contains(_ key: ObjectKey) -> Bool { byKey.contains(key) }
 
@@ -99,7 +113,7 @@ struct Intents: Sendable {
 
     func writes(of id: TransactionID) -> [TransactionDecision.Write] {
         byKey.keys.indices.compactMap { index in
-            byKey.values[index].first { $0.id == id }.map {
+            byKey.values[index].first { $0.id == id && $0.record != Self.unchanged }.map {
                 .init(key: byKey.keys[index], record: $0.record)
             }
         }
@@ -176,10 +190,13 @@ struct Intents: Sendable {
         find(key) { $0.record == record } != nil
     }
 
-    /// A write has been merged.
-    @inline(never)
-    mutating func noteWrite(_ record: [UInt8], on key: ObjectKey, _ context: inout ShardContext) {
-        if let found = find(key, where: { $0.record == record }) { remove(at: found, &context) }
+    /// A write has been merged. Returns the transaction whose intent it was.
+    mutating func remove(_ record: [UInt8], on key: ObjectKey, _ context: inout ShardContext)
+        -> TransactionID?
+    {
+        guard let found = find(key, where: { $0.record == record }) else { return nil }
+        defer { remove(at: found, &context) }
+        return byKey.values[found.index][found.place].id
     }
 
     mutating func remove(of id: TransactionID, on key: ObjectKey, _ context: inout ShardContext) {
@@ -218,10 +235,9 @@ struct Intents: Sendable {
     /// lacks its write.
     mutating func drop(_ id: TransactionID, _ context: inout ShardContext) {
         for key in byKey.keys
-        where find(key, where: { $0.id == id }) != nil {
-            if droppedNs.count >= Self.countMax { droppedNs = [:] }
-            lastDroppedNs = context.now.monotonicNs
-            droppedNs[key] = lastDroppedNs
+        where find(key, where: { $0.id == id && $0.record != Self.unchanged }) != nil {
+            droppedNs.values[droppedNs.index(of: key) ?? droppedNs.insert(0, for: key)] =
+                context.now.monotonicNs
         }
         removeAll(of: id, &context)
     }
@@ -232,7 +248,32 @@ struct Intents: Sendable {
     /// write, and meets this one after its intent has gone.
     @inline(__always)
     func wasDropped(on key: ObjectKey, sinceNs: UInt64) -> Bool {
-        hasDropped && droppedNs[key].map { sinceNs < $0 } == true
+        hasDropped && droppedNs.index(of: key).map { sinceNs < droppedNs.values[$0] } == true
+    }
+
+    /// This replica has merged the copies of a majority, in a round that began at this time.
+    mutating func noteRepaired(_ key: ObjectKey, sinceNs: UInt64) {
+        if !wasDropped(on: key, sinceNs: sinceNs), let index = droppedNs.index(of: key) {
+            droppedNs.remove(at: index)
+        }
+    }
+
+    /// The next keys with dropped intents that this replica should read from a majority.
+    mutating func takeUnrepaired(_ context: inout ShardContext) -> [ObjectKey] {
+        guard hasDropped, context.now.monotonicNs >= nextRepair.ns else { return [] }
+        let first = nextRepair.index < droppedNs.count ? nextRepair.index : 0
+        let keys = Array(droppedNs.keys[first...].prefix(Self.repairedAtOnceMax))
+        nextRepair = (context.now.monotonicNs + Self.retryNs / 2, first + keys.count)
+        return keys.filter { key in
+            let replicas = context.routing.allReplicas(of: key)
+            var isNeeded =
+                replicas.isStoredHere && !replicas.isSole
+                && context.isOfThisShard(replicas.partition)
+                && !context.routing.access(to: key).isLogged
+            if injected(.forgetsDrops) { isNeeded = false }
+            if !isNeeded { noteRepaired(key, sinceNs: .max) }
+            return isNeeded && context.hasMajority(context.routing.replicas(of: key))
+        }
     }
 
     // MARK: In doubt
@@ -302,7 +343,7 @@ struct Intents: Sendable {
 
     mutating func tick(_ context: inout ShardContext) {
         let nowNs = context.now.monotonicNs
-        if hasDropped, nowNs >= lastDroppedNs + Self.droppedKeptNs { droppedNs = [:] }
+
         guard !doubts.isEmpty else { return }
         for (id, doubt) in doubts.sorted(by: { $0.key < $1.key }) {
             if doubt.blocksUntilNs <= nowNs {

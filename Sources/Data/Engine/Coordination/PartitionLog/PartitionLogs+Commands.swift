@@ -43,7 +43,7 @@ extension PartitionLogs {
             all[partition.index].state.map { $0.isServing && $0.resignNs == .max } ?? false
         if injected(.servesBeforeEmptyEntry), isFirstLeader(of: partition) { isServing = true }
         guard isServing else { return .wait(all[partition.index].line) }
-        guard request.kind != .step else {
+        guard !request.continuesBranch else {
             return endStepWithoutLock(command, partition, &queues, &replies, &context)
         }
         if isLocked(request.key) {
@@ -67,7 +67,7 @@ extension PartitionLogs {
             if case .run(let inner, _) = step.kind, !inner.mayRunInTransaction {
                 return CoordinationError.blockNotAtomic
             }
-            return request.kind == .begin && !step.id.isLinearizable
+            return request.opensBranch && !step.id.isLinearizable
                 ? TransactionStep.needsLog : nil
         case nil, .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .version, .idleTime,
             .settle,
@@ -83,15 +83,9 @@ extension PartitionLogs {
 
     // MARK: Writes that have left the log
 
-    mutating func noteLoggedRead(
-        _ id: UInt64, of key: ObjectKey, among rounds: FlightTable<ReadRound>,
-        _ context: inout ShardContext
-    ) {
-        // Failed reads leave entries behind.
-        if reads.count >= 4096 { reads = reads.filter { rounds[$0.key] != nil } }
-        reads[id] = (
-            key, all[context.routing.partition(of: key).index].state?.serial ?? 0
-        )
+    /// Of this node's leadership, for a read that makes the key current.
+    func serial(of key: ObjectKey, _ context: inout ShardContext) -> UInt64 {
+        all[context.routing.partition(of: key).index].state?.serial ?? 0
     }
 
     /// Logs a write that changes no value: see `FailedWrites`.

@@ -110,7 +110,7 @@ extension PartitionLogs {
     // MARK: Locks
 
     func hasLock(for request: Request, _ partition: PartitionID) -> Bool {
-        guard lockCount > 0, request.kind == .step,
+        guard lockCount > 0, request.continuesBranch,
             let id = all[partition.index].state?.locks[request.key]?.id
         else { return false }
         return id == request.operation.transactionStep?.id
@@ -185,17 +185,11 @@ extension PartitionLogs {
         return Consistency(r: count, w: count, pr: count, timeoutMs: request.consistency.timeoutMs)
     }
 
-    /// Returns whether the read was one that makes a key current. Its commands start again.
+    /// A read that began under this `serial` has made the key current.
     @inline(never)
-    mutating func finishLoggedRead(_ result: ReadRound.Result, _ context: inout ShardContext)
-        -> Bool
-    {
-        guard let (key, serial) = reads.removeValue(forKey: result.id) else { return false }
+    mutating func noteCurrent(_ key: ObjectKey, serial: UInt64, _ context: inout ShardContext) {
         let index = context.routing.partition(of: key).index
-        if !result.isStale, all[index].state?.serial == serial {
-            all[index].state?.noteCurrent(key)
-        }
-        return true
+        if all[index].state?.serial == serial { all[index].state?.noteCurrent(key) }
     }
 }
 

@@ -29,8 +29,7 @@ extension PartitionLogs {
         let expiresNs = context.now.monotonicNs + UInt64(claim.leaseMs) * 1_000_000
         let branch = Branch(
             id: claim.id,
-            locks: HeldLocks(
-                round: 0, replicas: context.routing.logReplicas(of: partition), places: .init()),
+            round: KeyRound(readingAmong: context.routing.logReplicas(of: partition)),
             staged: staged, nowMs: context.now.wallMs, startedNs: context.now.monotonicNs,
             expiresNs: expiresNs, loggedExpiryMs: expiryMs)
         all[partition.index].state?.locks[key] = .init(

@@ -27,9 +27,6 @@ struct PartitionLogs: Sendable {
     var active: [PartitionID] = []
     var unsent: [PartitionID] = []
     var marks = FIFO<Mark>()
-    /// The quorum reads that make keys current, with `LeaderState.serial`. Looked up and never
-    /// iterated.
-    var reads: [UInt64: (key: ObjectKey, serial: UInt64)] = [:]
     var lastSerial: UInt64 = 0
     /// Of all held replies, and all locks.
     var replyCount = 0 { didSet { invariant(replyCount >= 0, "a held reply was sent twice") } }

@@ -35,7 +35,7 @@ struct PagePrefetches: Sendable {
         let (result, settings, nowMs) = (
             BulkResult.prefetched(command: command.sequence), context.settings, context.now.wallMs
         )
-        let partSize = command.request.kind == .streamedRead ? settings.replyPartSize : .max
+        let partSize = command.request.streamsReply ? settings.replyPartSize : .max
         let work = BulkWork.readPages(
             {
                 let input = EvaluationInput(

@@ -27,18 +27,18 @@ struct Precomputations: Sendable {
     /// Whether the command must wait for a worker, on its own behalf or another's.
     @inline(never)
     mutating func awaitsPrecomputation(
-        _ command: PendingCommand, _ handle: CacheHandle, _ lockService: inout LockService,
+        _ command: PendingCommand, _ handle: CacheHandle, _ locks: inout LockService,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Bool {
         let (request, nowMs) = (command.request, context.now.wallMs)
-        guard request.kind != .step else { return false }
+        guard !request.continuesBranch else { return false }
         if isPrecomputing(request.key) { return true }
         let sizeMax = context.settings.loopSizeMax
         let isLong = store.withObject(handle) {
             request.operation.processes(over: sizeMax, of: $0, nowMs: nowMs)
         }
         // A transaction is about to change the key.
-        guard isLong, lockService.keyLocks.claimsEndNs(on: request.key) == nil else { return false }
+        guard isLong, locks.keyLocks.claimsEndNs(on: request.key) == nil else { return false }
         let staged = store.privateCopy(of: handle, as: nil)
         return precompute(
             request.operation, on: staged, nowMs: nowMs, sequence: command.sequence, &store,
@@ -250,7 +250,7 @@ extension PeerMessage {
     /// The key of a request that relies on arriving after the key's earlier writes.
     fileprivate var orderedKey: PeerKey? {
         switch self {
-        case .write(_, let key, _, _, _, _, _), .check(_, let key, _, _, _),
+        case .write(_, let key, _, _, _, _, _, _), .check(_, let key, _, _, _),
             .lock(_, let key, _, _, _), .unlock(_, let key), .chosen(let key, _),
             .intent(_, let key, _, _, _),
             .propose(_, let key, _):
@@ -261,5 +261,19 @@ extension PeerMessage {
             .epochTold, .same, .differs, .forwarded, .executed, .refused, .control:
             nil
         }
+    }
+}
+
+extension PeerMessage {
+    /// The record of a write or a proposal, if it has more bytes.
+    @inline(__always)
+    func write(largerThan size: Int) -> (key: ObjectKey, record: [UInt8])? {
+        if case .write(_, let key, _, let record, _, _, _, _) = self, record.count > size {
+            return (ObjectKey(key), record)
+        }
+        guard case .propose(_, let key, let write) = self, write.record.count > size,
+            write.prepare == nil
+        else { return nil }
+        return (ObjectKey(key), write.record)
     }
 }

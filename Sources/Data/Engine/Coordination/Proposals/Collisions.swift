@@ -51,8 +51,18 @@ struct Collisions: Sendable {
         if Int(node.rawValue) < askedNs.count { askedNs[Int(node.rawValue)] = 0 }
     }
 
-    @inline(__always)
-    func isSilent(_ node: NodeNumber, _ now: Now) -> Bool {
+    /// Whether every other holder is serving, and none has owed a response for long.
+    func areAllResponding(_ replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool {
+        for place in 0..<replicas.holders where place != replicas.own {
+            let node = replicas.nodes[place]
+            guard context.routing.fitness(of: node) == .serving, !isSilent(node, context.now) else {
+                return false
+            }
+        }
+        return true
+    }
+
+    @inline(__always) private func isSilent(_ node: NodeNumber, _ now: Now) -> Bool {
         let index = Int(node.rawValue)
         return index < askedNs.count && askedNs[index] != 0
             && now.monotonicNs >= askedNs[index] + Self.silenceNs

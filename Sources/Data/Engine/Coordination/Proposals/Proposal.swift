@@ -1,9 +1,7 @@
 internal import MartletCommands
 internal import MartletEssentials
-internal import MartletInjection
 internal import MartletObjects
 internal import MartletPeerProtocol
-internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
 
@@ -12,17 +10,12 @@ internal import MartletRecords
 ///
 /// Its `WriteRound` has the record and the replies, and takes over when it is chosen.
 struct Proposal: InFlight {
-    /// Bounds the work of one round, and what is repeated if it is refused.
-    static let (commandsMax, payloadSizeMax) = (1024, 256 << 10)
-
     var staged: StagedObject
-    /// Pinned.
+    /// Pinned once it is sent.
     let handle: CacheHandle
     /// The command that made its first write. The others are the round's attached commands.
     let first: PendingCommand
-    var votes: Votes
-    /// The round that has taken its locks; 0 if it has only its own replica.
-    let lockRound: UInt64
+    var round: KeyRound
     /// Nil at feature level 5.
     let terms: ProposalTerms?
     /// The ID of its `WriteRound`.
@@ -40,26 +33,24 @@ struct Proposal: InFlight {
 
     var key: ObjectKey { first.request.key }
 
+    /// - Parameter needsLock: see `Votes`.
     @inline(__always)
     init(
-        _ staged: StagedObject, _ handle: CacheHandle, first: PendingCommand, _ locks: HeldLocks,
-        needsLock: Bool, _ context: borrowing ShardContext
+        _ staged: StagedObject, _ handle: CacheHandle, first: PendingCommand, _ round: KeyRound,
+        needsLock: Bool = false, _ context: borrowing ShardContext
     ) {
-        (self.staged, self.handle, self.first, lockRound) = (staged, handle, first, locks.round)
-        let hasBallot = !locks.ballot.isZero
-        votes = Votes(
-            locks.replicas, locked: locks.places, needsLock: needsLock,
-            storesOwn: hasBallot && context.settings.acknowledgesDurable)
-        guard hasBallot else {
+        (self.staged, self.handle, self.first, self.round) = (staged, handle, first, round)
+        let storesOwn = !round.ballot.isZero && context.settings.acknowledgesDurable
+        _ = self.round.apply(.drafted(needsLock: needsLock, storesOwn: storesOwn))
+        guard !round.ballot.isZero else {
             terms = nil
             return
         }
         let (scope, versions) = (context.scope(of: first.request.key), staged.base.versions)
         invariant(
-            locks.ballot > versions[scope], "a ballot is not above the version that it builds on")
+            round.ballot > versions[scope], "rule 1: a ballot is not above its base's version")
         terms = .init(
-            ballot: locks.ballot, scope: scope, base: versions[scope],
-            isDirect: !locks.replicas.isMajority(locks.places))
+            ballot: round.ballot, scope: scope, base: versions[scope], isDirect: !round.hasMajority)
         receipts = Receipts(decoding: versions.receipts(in: scope), nowMs: context.now.wallMs)
     }
 
@@ -76,29 +67,37 @@ struct Proposal: InFlight {
         return reply
     }
 
-    /// Gives the staged object its version, once all commands are evaluated.
-    @inline(__always)
-    mutating func stamp(_ context: borrowing ShardContext) {
-        guard let terms, !staged.isAdopted else { return }
-        staged.stamp(receipts.version(at: terms.ballot, in: terms.scope, context))
+    /// False if this replica has merged a higher version, and so can no longer accept it.
+    func isCurrent(_ store: inout ReplicaStore) -> Bool {
+        guard let terms else { return true }
+        return store.withObject(handle) { $0.versions[terms.scope] <= terms.ballot }
     }
-}
 
-/// The proposals that are being drafted or are in flight, at most one for each key.
-struct Proposals: Sendable {
-    var table = KeyTable<Proposal>()
-    /// Numbers the messages.
-    var lastSequence: UInt64 = 0
-    var received = ReceivedSequences()
-    /// See `ShardSettings.reportsProposals`.
-    var reports: [ProposalReport] = []
+    /// Stores it here. Returns false if this replica cannot.
+    func commit(
+        _ record: [UInt8], _ replies: inout Replies, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        let isBacked = terms != nil && store.isBacked(handle, context)
+        guard store.commitOrMerge(staged, record: record, to: handle, &context) else {
+            return false
+        }
+        if isBacked { store.markBacked(handle) }
+        // A repair may have brought the record already, in a batch that is written.
+        context.batches.noteStore()
+        context.counters.writes += writeCount
+        context.counters.proposedWrites += writeCount
+        noteChanges(&replies, context)
+        if staged.isAdopted, context.feed.isOn {
+            context.emit(KeyChange(key: key, events: []), after: context.batches.holdForStores)
+        }
+        return true
+    }
 
-    @inline(__always) var isEmpty: Bool { table.isEmpty }
-
-    /// Whether this replica has promised the key to a proposal of its own.
-    @inline(__always)
-    func blocks(_ key: ObjectKey) -> Bool {
-        if injected(.acceptsBesideOwnProposal) { return false }
-        return table.contains(key)
+    func noteChanges(_ replies: inout Replies, _ context: borrowing ShardContext) {
+        for (origin, events) in changes {
+            replies.unansweredChanges[origin] = KeyChange(
+                key: key, events: context.feed.wanted(events))
+        }
     }
 }

@@ -16,14 +16,15 @@ extension PendingCommand {
     /// Whether only a locking round can serve it.
     @inline(__always)
     func needsLock(_ replicas: ReplicaSet) -> Bool {
-        switch (lock.need, request.kind) {
-        case (.waived, _): false
-        case (.behindTransaction, _), (_, .begin): replicas.isHeldHere
-        case (.behindLock, _), (_, .stateDependent): replicas.canLock
-        case (_, .plain), (_, .streamedRead), (_, .optimisticRead), (_, .step): false
+        switch lock.need {
+        case .waived: false
+        case .behindTransaction: replicas.isHeldHere
+        case .behindLock, .none:
+            request.opensBranch
+                ? replicas.isHeldHere
+                : (lock.need == .behindLock || request.locksKey) && replicas.canLock
         }
     }
-
     /// Whether it has read every write that was acknowledged before it began. Anything that its own
     /// write does not supersede is then a later write.
     @inline(__always)

@@ -81,6 +81,8 @@ struct WriteRound: InFlight {
     var replay: Replay?
     /// Whether it is a `Proposal` that has not been chosen, and so is not stored here.
     var isProposed = false
+    /// Whether a majority has stored it as an intent, under a ballot.
+    var isChosen = false
     /// The round whose locks its proposal releases; 0 for none.
     var lockRound: UInt64 = 0
     /// The ballot at which it was chosen, and the places that get a notice once they accept it.
@@ -241,47 +243,4 @@ extension WriteRound {
 
 extension WriteQuorum.Succession {
     fileprivate mutating func ignoreNewReplicas() { absentFromOther = absent }
-}
-
-/// The writes in flight, with their totals and timers.
-struct WriteRounds: Sendable {
-    var rounds = FlightTable<WriteRound>(.write)
-    var localWrites = LocalWrites()
-    var deadlines = DeadlineWheel(tickMs: ShardContext.tickMs)
-    /// Writes and attached reads without a reply.
-    var commandCount = 0
-    /// Rounds that have been answered, and still wait for some replica.
-    var lingeringCount = 0
-    /// The size of all records.
-    private(set) var bytes = 0
-
-    /// The connection and key of each write without a reply. Scans the table.
-    var unanswered: [ConnectionKey] {
-        rounds.ids.compactMap { rounds[$0] }.filter { !$0.isAnswered }
-            .flatMap(\.connections)
-    }
-
-    @inline(__always)
-    mutating func insert(_ round: consuming WriteRound) -> UInt64 {
-        if round.isAnswered { lingeringCount += 1 } else { commandCount += round.commandCount }
-        bytes += round.record.count
-        return rounds.insert(round)
-    }
-
-    /// Sets the round's timer. During the stall wait it fires once in each timeout.
-    @inline(__always)
-    mutating func schedule(_ id: UInt64, _ context: borrowing ShardContext) {
-        let soonestNs = context.deadlineNs(timeoutMs: context.settings.extensionMs)
-        let atNs = rounds.update(id) { min($0.deadlineNs, max($0.timeoutNs, soonestNs)) }
-        guard let atNs else { fatalError("the write has ended") }
-        deadlines.schedule(id, atNs: atNs, nowNs: context.now.monotonicNs)
-    }
-
-    @inline(__always) @discardableResult
-    mutating func remove(_ id: UInt64) -> WriteRound {
-        guard let round = rounds.remove(id) else { fatalError("a write has ended twice") }
-        bytes -= round.record.count
-        invariant(commandCount >= 0 && lingeringCount >= 0, "a write was answered twice")
-        return round
-    }
 }

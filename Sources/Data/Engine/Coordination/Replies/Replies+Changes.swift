@@ -35,7 +35,7 @@ extension Replies {
     }
 
     /// Tracking begins. A client may yet read what the writes in flight replace.
-    mutating func noteWritesInFlight(_ writes: borrowing WriteRounds) {
+    mutating func noteWritesInFlight(_ writes: borrowing QuorumWrites) {
         let rounds = writes.rounds
         for round in rounds.ids.compactMap({ rounds[$0] }) where !round.isAnswered {
             let writers = round.recipients.attached.filter(\.writes).map(\.command.request.origin)

@@ -89,6 +89,52 @@ extension Replies {
         return true
     }
 
+    /// Rejects a command whose round has failed.
+    ///
+    /// - Parameter shortfall: nil if no round has served the command.
+    mutating func rejectRead(
+        _ command: PendingCommand, _ shortfall: ReadQuorum.Shortfall?, _ replicas: ReplicaSet,
+        _ context: inout ShardContext
+    ) {
+        var consistency = command.request.consistency
+        if command.needsLock(replicas), command.request.locksMajority(of: replicas, context) {
+            consistency = consistency.withMajorities(of: replicas)
+        }
+        let bounded = consistency.bounded(by: replicas.primaries)
+        let shortfall =
+            shortfall
+            ?? ReadQuorum.Shortfall(
+                unaskedOf: bounded.r, pr: bounded.pr, isPrimary: replicas.isHeldHere)
+        let arePrimaries = shortfall.kind == .primaries
+        // The round may have been for another command, which needs more replicas.
+        let required = min(shortfall.required, arePrimaries ? bounded.pr : bounded.r)
+        // With enough responses, a primary has waited for a lock, and a fallback for a response
+        // that knows the key.
+        let reply =
+            shortfall.answered >= required
+            ? replicas.isHeldHere ? CoordinationError.lockTimeout : CoordinationError.unknownKey
+            : CoordinationError.noQuorum(
+                shortfall.answered, of: required, arePrimaries: arePrimaries,
+                ns: context.now.monotonicNs - command.arrivedNs,
+                mayHaveRun: command.request.operation.kind != .read
+                    && !context.usesMajorities(replicas))
+        rejectForQuorum(command.request.origin, reply, &context)
+    }
+
+    /// Rejects a command for which no majority is left to lock.
+    mutating func rejectUnlocked(
+        _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) {
+        let required = max(
+            replicas.primaries / 2 + 1, 2,
+            command.request.consistency.bounded(by: replicas.primaries).r)
+        let peers = context.routing.peers(in: replicas, asFitAs: .stalled).subtracting(
+            command.lock.avoided)
+        let error = CoordinationError.unreachable(
+            min(1 + peers.count(below: replicas.primaries), required - 1), of: required,
+            arePrimaries: false)
+        rejectForQuorum(command.request.origin, error, &context)
+    }
     /// Returns false after refusing a `begin` whose transaction holds too much memory.
     mutating func admitValue(
         of size: Int, isSpilled: Bool, _ request: Request, _ context: inout ShardContext

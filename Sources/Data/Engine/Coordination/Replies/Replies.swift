@@ -38,7 +38,7 @@ struct Replies: Sendable {
         case .eviction(let number): if number > 0 { evictionReplies.append((number, reply)) }
         case .recovery(let doubt): if doubt > 0 { notices.post(.verdict(doubt, reply), &context) }
         case .probe(let subject):
-            // After a success, the caller wakes `Line.retry`.
+            // After a success, `acknowledge` wakes `Line.retry`.
             failedWrites.endProbe(
                 of: subject, hasFailed: reply.isError, nowNs: context.now.monotonicNs)
         }

@@ -1,7 +1,9 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletPeerProtocol
+internal import MartletRESP
 internal import MartletRecords
 
 /// The stages of a command, in the one order in which every command passes them:
@@ -15,7 +17,7 @@ internal import MartletRecords
 /// Each stage lets the command pass, or returns the `Step` that ends the attempt. A write then goes
 /// on to `replicate` and `answer`.
 extension Coordination {
-    private enum Passage<Result> {
+    enum Passage<Result> {
         case pass(Result)
         case stop(Step)
     }
@@ -50,10 +52,10 @@ extension Coordination {
         if let step = checkBarriers(of: command, isCleared: isCleared, &context) {
             return .stop(step)
         }
-        if !doubts.isEmpty, awaitsDoubt(command.request, &context) { return .stop(.wait(.doubt)) }
+        if doubts.holdsBack(command.request, &context) { return .stop(.wait(.doubt)) }
         if forwarding.branchHost(for: command.request, &context) != nil { return .stop(.forward) }
         if context.routing.linearizable.isUsed, !command.request.bypassesLog,
-            let step = attemptLogged(command, turn, &store, &context)
+            let step = routeLogged(command, turn, &store, &context)
         {
             return .stop(step)
         }
@@ -74,15 +76,15 @@ extension Coordination {
     private mutating func routeAroundFailures(
         _ command: PendingCommand, _ replicas: ReplicaSet, _ context: inout ShardContext
     ) -> Step? {
-        if Self.awaitsVerdict(command, replicas, &context) { return .wait(.retry) }
-        if Self.awaitsSilentReplicas(command.request, replicas, &context) { return .wait(.quorum) }
+        if command.awaitsVerdict(replicas, &context) { return .wait(.retry) }
+        if command.request.awaitsSilentReplicas(replicas, &context) { return .wait(.quorum) }
         let request = command.request
         guard context.routing.isMajorityGone(replicas) else { return nil }
         // Only then may a transaction commit without its decision.
         if request.operation.isDecision, request.mayBeForwarded,
             !context.routing.canReachMajority(of: replicas)
         {
-            rejectForQuorum(request.origin, TransactionStep.unavailable, &context)
+            replies.rejectForQuorum(request.origin, TransactionStep.unavailable, &context)
             return .done
         }
         // A primary may reach those that this node cannot.
@@ -90,7 +92,7 @@ extension Coordination {
             replicas.isServedHere || !request.mayBeForwarded
                 || !context.routing.canReachPrimary(of: replicas)
         else { return nil }
-        rejectForQuorum(request.origin, CoordinationError.noMajority, &context)
+        replies.rejectForQuorum(request.origin, CoordinationError.noMajority, &context)
         return .done
     }
 
@@ -107,7 +109,7 @@ extension Coordination {
         let canForward = request.mayBeForwarded && context.routing.canReachPrimary(of: replicas)
         if replicas.isUnverified, replicas.isHeldHere {
             if canForward { return .forward }
-            refuse(request, CoordinationError.unverified, .unreadable, &context)
+            replies.refuse(request, CoordinationError.unverified, .unreadable, &context)
             return .done
         }
         // A pipeline that has started on the fallback copy stays there, to see its own writes.
@@ -116,7 +118,7 @@ extension Coordination {
 
         if replicas.own != nil, mayStart || hasStarted { return nil }
         if request.mayBeForwarded { return .forward }
-        refuse(request, CoordinationError.topologyChanging, .epoch, &context)
+        replies.refuse(request, CoordinationError.topologyChanging, .epoch, &context)
         return .done
     }
 
@@ -129,7 +131,11 @@ extension Coordination {
     ) -> Step? {
         invariant(replicas.own != nil, "a command was routed to a node without a place")
         let isPrimary = replicas.isServedHere
-        if isPrimary, let step = deferIfUnfit(command, replicas, &store, &context) { return step }
+        if isPrimary, store.hasLaggingKeys || context.space.isLow || context.disk.isStalled,
+            let step = deferToFitterPeer(command, replicas, &store, &context)
+        {
+            return step
+        }
         guard clockJudgement == .sound else {
             // This replica's intents block their keys until it has recovered them.
             if isPrimary, command.request.mayBeForwarded, command.request.isRecoveryStep,
@@ -160,21 +166,38 @@ extension Coordination {
         guard replicas.isServedHere else {
             return loadFallbackCopy(of: command.request.key, turn, &store, &context)
         }
+        return loadStoredCopy(
+            for: command, needsRead: command.needsRead(replicas), turn, &store, &context)
+    }
+
+    /// - Parameter needsRead: if the command has waited for that, it keeps its place until it is
+    ///   evaluated.
+    @inline(__always)
+    mutating func loadStoredCopy(
+        for command: PendingCommand, needsRead: @autoclosure () -> Bool, _ turn: Turn,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Passage<CacheHandle> {
         let awaited = turn.handle.flatMap { store.isFallbackCopy($0) ? nil : $0 }
         let found = awaited ?? store.find(command.request.key, &context)
         if context.work.isPressed {
-            // A command that has waited for a read keeps its place until it is evaluated.
-            let hasTurn = turn.isGranted || awaited != nil && command.needsRead(replicas)
             let line = HeavyWork.line(
                 for: command.request.operation,
                 size: found.map { store.size(of: $0, isPassSpent: context.work.isSpent) },
-                hasTurn: hasTurn, context.work)
+                hasTurn: turn.isGranted || awaited != nil && needsRead(), context.work)
             if let line { return .stop(.wait(line)) }
         }
         guard let handle = found else { return .stop(.load(ofHints: false)) }
-        return awaitsPages(command, handle, &store, &context) ? .stop(.wait(.retry)) : .pass(handle)
+        // It waits for the repair of a corrupt page, or for a worker.
+        if store.isCorrupt(handle)
+            || (!precomputations.isEmpty || command.request.operation.mayProcessMuch)
+                && precomputations.awaitsPrecomputation(command, handle, &locks, &store, &context)
+        {
+            return .stop(.wait(.retry))
+        }
+        guard store.arePagesCold(context.now) else { return .pass(handle) }
+        prefetches.prefetchPages(for: command, handle, &store, &context)
+        return prefetches.pending.contains(command.sequence) ? .stop(.wait(.retry)) : .pass(handle)
     }
-
     @inline(never)
     private mutating func loadFallbackCopy(
         of key: ObjectKey, _ turn: Turn, _ store: inout ReplicaStore, _ context: inout ShardContext
@@ -205,16 +228,16 @@ extension Coordination {
         invariant(
             store.isFallbackCopy(handle) != replicas.isServedHere,
             "a primary uses a fallback copy, or a fallback a stored one")
-        guard !store.hasMergedRemoteValue(handle), !proposals.table.contains(command.request.key)
+        guard !store.hasMergedRemoteValue(handle), !proposer.contains(command.request.key)
         else { return .awaitWrite }
-        if command.request.stableSinceNs != nil,
-            !isStable(command.request, handle, &store, &context)
+        if let sinceNs = command.request.stableSinceNs,
+            !locks.isStable(command.request.key, sinceNs: sinceNs, handle, &store, &context)
         {
-            respond(to: command.request.origin, TransactionStep.busy, &context)
+            replies.respond(to: command.request.origin, TransactionStep.busy, &context)
             return .done
         }
-        if lockService.intents.doubtCount > 0,
-            let step = lockService.awaitDecision(command.request, &replies, &context)
+        if locks.intents.doubtCount > 0,
+            let step = locks.awaitDecision(command.request, &replies, &context)
         {
             return step
         }
@@ -230,6 +253,45 @@ extension Coordination {
         return probeQuorum(before: command, handle, replicas, &store, &context)
     }
 
+    /// A recovery needs the locks of a majority. Nil if this node can take them.
+    @inline(never)
+    private mutating func recoverWithoutRound(
+        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> Step? {
+        guard !context.usesMajorities(replicas) else { return nil }
+        if replicas.isHeldHere, !replicas.canLock {
+            replies.respond(to: request.origin, .array([CoordinationError.abandoned]), &context)
+        } else {
+            replies.rejectForQuorum(request.origin, CoordinationError.noMajority, &context)
+        }
+        return .done
+    }
+
+    /// Rule 7. Nil unless this replica's own intent holds the command up.
+    @inline(never)
+    private mutating func awaitIntent(
+        _ command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step? {
+        let request = command.request
+        if injected(.readsPassIntents) { return nil }
+        // A round that locks waits for it anyway.
+        guard let intent = store.acceptor[request.key], replicas.isHeldHere,
+            request.operation.readsReplicas,
+            !request.continuesBranch, !command.needsLock(replicas)
+        else { return nil }
+        // Less than a majority promises nothing. It still shows a write that this replica has
+        // acknowledged, unless the notice has to cross the WAN or is overdue.
+        guard request.readsMajority(of: replicas) else {
+            return intent.isOverdue || context.isGlobal(request.key) ? nil : .awaitWrite
+        }
+        guard intent.isOverdue else { return .awaitWrite }
+        guard context.usesMajorities(replicas) else { return nil }
+        guard request.stableSinceNs != nil else { return .lock(handle, replicas) }
+        replies.respond(to: request.origin, TransactionStep.busy, &context)
+        return .done
+    }
+
     // MARK: Execute
 
     @inline(__always)
@@ -238,42 +300,77 @@ extension Coordination {
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Step {
         switch command.request.kind {
-
-        case .begin, .step: return attemptStep(command, on: handle, replicas, &store, &context)
-        case .plain, .streamedRead, .optimisticRead, .stateDependent: break
-        }
-        if let sinceNs = command.request.stableSinceNs {
-            if command.needsRead(replicas),
-                batch(read: command, sinceNs: sinceNs, handle, replicas, &store, &context)
-            {
-                return .done
-            }
-        } else if lockService.meetsTransaction(command), replicas.isHeldHere {
+        case .begin: return attemptBegin(command, on: handle, replicas, &store, &context)
+        case .step:
+            attemptStep(command, on: handle, replicas, &store, &context)
+            return .done
+        case .optimisticRead: break
+        case _ where locks.meetsTransaction(command) && replicas.isHeldHere:
             return .lock(handle, replicas)
-        }
-        if command.needsRead(replicas) {
-            if command.request.kind == .stateDependent,
-                let evaluation = evaluateWithoutLocks(command, handle, replicas, &store, &context)
+        case .stateDependent where command.needsRead(replicas):
+            if mayEvaluateWithoutLocks(command, handle, replicas, &store, &context),
+                let step = executeDirectly(command, handle, replicas, &store, &context)
             {
-                return .propose(evaluation, handle, replicas)
+                return step
             }
-            if awaitsStalledReplica(command, replicas, &context) { return .wait(.retry) }
-            let isAttached =
-                context.batches.hasStores && attachToOverwrite(command, handle, &store, &context)
-            return isAttached ? .done : .read(handle, replicas)
-        }
         // A write with a causal context or a lower quorum is outside the guarantee.
-        if context.usesMajorities(replicas),
-            command.request.isOrderedAssignment(among: replicas, context)
-        {
-            guard mayProposeAtOnce(command.request.key, replicas, &store, &context) else {
+        case .plain
+        where !command.needsRead(replicas) && context.usesMajorities(replicas)
+            && command.request.isOrderedAssignment(among: replicas, context):
+            guard mayProposeAtOnce(command.request.key, replicas, &store, context) else {
                 return .lock(handle, replicas)
             }
-            return .propose(
-                Evaluator.evaluate(command.request, handle: handle, &store, &context), handle,
-                replicas)
+            return executeDirectly(command, handle, replicas, &store, &context)
+                ?? .lock(handle, replicas)
+        case .plain, .streamedRead, .stateDependent: break
         }
-        evaluate(command, on: handle, replicas, &store, &context)
+        guard command.needsRead(replicas) else {
+            runAlone(command, on: handle, replicas, &store, &context)
+            return .done
+        }
+        if !stalledPeers.isEmpty, command.awaitsStalledReplica(of: replicas, context) {
+            return .wait(.retry)
+        }
+        // A pipeline of `SET` and `GET` needs no read rounds. The overwrite has not been sent yet,
+        // so it will supersede every write that was acknowledged before the read arrived.
+        if context.batches.hasStores, command.request.operation.kind == .read,
+            command.request.stableSinceNs == nil,
+            case let id = writes.unsentOverwrite(of: handle, &store, context), id != 0, !isFull
+        {
+            var reading = Reading(hasWritten: true, lastWrite: id)
+            if evaluate(command, on: handle, replicas, after: &reading, &store, &context) != nil {
+                return .done
+            }
+        }
+        return .read(handle, replicas)
+    }
+
+    /// Evaluates a write for a direct proposal. Nil if it needs a locking round after all, as does
+    /// a state-dependent command that seems to change nothing.
+    @inline(__always)
+    private mutating func executeDirectly(
+        _ command: PendingCommand, _ handle: CacheHandle, _ replicas: ReplicaSet,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> Step? {
+        let operation = command.request.operation
+        // Without ballots, a pop whose outcome is unknown has lost its element.
+        let mayConsume = context.routing.usesBallots || !command.request.locksKey
+        guard mayConsume || !operation.removesData else { return nil }
+        var reading = Reading(hasSeenAll: command.request.locksKey)
+        guard
+            case .run(let evaluation) = evaluate(
+                command, on: handle, replicas, after: &reading, &store, &context)
+        else { return nil }
+        if case .write(let reply, .plain(let mutation)) = evaluation {
+            // Other commands show only now that they take elements, as `XREADGROUP` does.
+            guard mayConsume || !WriteNeeds(.plain(mutation), of: operation).consumes else {
+                return nil
+            }
+            return .propose(
+                DirectWrite(mutation: mutation, reply: reply, handle: handle, replicas: replicas))
+        }
+        guard !command.request.locksKey else { return nil }
+        perform(evaluation, for: command, handle, replicas, &store, &context)
         return .done
     }
 }

@@ -3,23 +3,70 @@ internal import MartletInjection
 internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
-internal import MartletRecords
+
+extension Request.Kind {
+    /// What the stages other than `execute` ask about a kind.
+    struct Traits: OptionSet {
+        let rawValue: UInt8
+
+        /// Its own quorums say whom it asks, and it takes a lock only if it meets one.
+        static let isUnlocked = Traits(rawValue: 1)
+        static let locksKey = Traits(rawValue: 2)
+        static let opensBranch = Traits(rawValue: 4)
+        static let continuesBranch = Traits(rawValue: 8)
+        static let sharesProposals = Traits(rawValue: 16)
+        static let streamsReply = Traits(rawValue: 32)
+    }
+
+    @inline(__always) var traits: Traits {
+        switch self {
+        case .plain: [.isUnlocked, .sharesProposals]
+        case .streamedRead: [.isUnlocked, .streamsReply]
+        case .optimisticRead: []
+        case .stateDependent: [.locksKey, .sharesProposals]
+        case .begin: [.locksKey, .opensBranch]
+        case .step: [.continuesBranch]
+        }
+    }
+}
 
 extension Request {
+    @inline(__always) var locksKey: Bool { kind.traits.contains(.locksKey) }
+    @inline(__always) var opensBranch: Bool { kind.traits.contains(.opensBranch) }
+    @inline(__always) var continuesBranch: Bool { kind.traits.contains(.continuesBranch) }
+    @inline(__always) var streamsReply: Bool { kind.traits.contains(.streamsReply) }
+    @inline(__always) var isTransactionStep: Bool { opensBranch || continuesBranch }
+    @inline(__always) var isBlindWrite: Bool {
+        kind.traits.contains(.isUnlocked) && operation.kind == .blindWrite
+    }
+
+    /// - Parameter hasLocks: whether the proposal has those of a locking round.
+    @inline(__always)
+    func sharesProposal(hasLocks: Bool) -> Bool {
+        kind.traits.contains(.sharesProposals) && (hasLocks || !locksKey)
+            && operation.engineOperation == nil
+    }
+
     /// Sets the request's kind, and the quorums that its key demands.
     @inline(__always)
     mutating func classify(_ context: inout ShardContext) {
-        if context.routing.regions.areSeveral { Coordination.adaptToRegions(&self, &context) }
+        if context.routing.regions.areSeveral { adaptToRegions(&context) }
         if let step = operation.transactionStep {
             kind = if case .begin = step.kind { .begin } else { .step }
         } else if ticket?.isRetry == true || operation.isSettlement {
             (kind, isRecovery) = (.stateDependent, true)
-        } else if operation.kind == .readModifyWrite, operation.readsReplicas,
-            context.isOrdered(key) || operation.alwaysLocks
-        {
-            kind = .stateDependent
+        } else {
+            lockIfOrdered(context)
         }
         if context.routing.mayHaveStrictKeys { requirePrimariesIfStrict(&context) }
+    }
+
+    @inline(__always)
+    mutating func lockIfOrdered(_ context: borrowing ShardContext) {
+        guard operation.kind == .readModifyWrite, operation.readsReplicas, !isTransactionStep,
+            context.isOrdered(key) || operation.alwaysLocks
+        else { return }
+        kind = .stateDependent
     }
 
     /// No fallback node counts for a strict key, unless a read or a `SET` has lowered its quorum.
@@ -27,7 +74,7 @@ extension Request {
     private mutating func requirePrimariesIfStrict(_ context: inout ShardContext) {
         guard context.routing.isStrict(key) else { return }
         let primaries = context.routing.replicas(of: key).primaries
-        guard kind == .plain || kind == .streamedRead else {
+        guard kind.traits.contains(.isUnlocked) else {
             return consistency.raise([.r, .pr, .w, .pw], toMajorityOf: primaries)
         }
         if injected(.strictReadsFallBack) { return }
@@ -46,24 +93,30 @@ extension Request {
         if isRecovery { return true }
         if injected(.runsWithoutMajority) { return false }
         guard context.atomicity(of: key) != .available else { return false }
-        if stableSinceNs != nil || kind == .begin && claim?.mayWrite == false {
+        if stableSinceNs != nil || claim?.mayWrite == false {
             return readsMajority(of: replicas.primaries)
         }
         if case .eviction = origin { return false }
         // A reinsertion that is refused loses its element.
-        return kind == .begin
-            || kind != .step && operation.kind == .readModifyWrite && operation.readsReplicas
+        return opensBranch
+            || !continuesBranch && operation.kind == .readModifyWrite && operation.readsReplicas
                 && !operation.isReinsertion
     }
-}
 
-extension Request {
+    /// Whether its round must lock a majority, and its write must be a proposal.
+    @inline(__always)
+    func locksMajority(of replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool {
+        context.usesMajorities(replicas)
+            && (context.isOrdered(key) || operation.alwaysLocks || isRecovery
+                || context.routing.isFollowing && opensBranch)
+    }
+
     /// Whether it is a `SET` that must not be concurrent with any other write of its key.
     @inline(__always)
     func isOrderedAssignment(among replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool
     {
-        kind == .plain && operation.kind == .blindWrite && operation.engineOperation == nil
-            && writesMajority(of: replicas.primaries) && context.isOrdered(key)
+        isBlindWrite && operation.engineOperation == nil && writesMajority(of: replicas.primaries)
+            && context.isOrdered(key)
     }
 }
 

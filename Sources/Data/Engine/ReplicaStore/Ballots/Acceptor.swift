@@ -129,7 +129,8 @@ struct Acceptor: Sendable {
         promises.promise(proposal.ballot, at: key.position, &context)
         if let index = intents.index(of: key) {
             let earlier = intents.remove(at: index).proposal
-            invariant(earlier.ballot < proposal.ballot, "an intent has replaced a higher one")
+            invariant(
+                earlier.ballot < proposal.ballot, "rule 2: an intent has replaced a higher one")
             bytes -= earlier.record.count
         }
         context.write(

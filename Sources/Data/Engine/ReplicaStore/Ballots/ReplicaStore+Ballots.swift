@@ -1,5 +1,6 @@
 internal import MartletCausality
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
 internal import MartletRecords
 
@@ -39,6 +40,61 @@ extension ReplicaStore {
         return promised
     }
 
+    /// Promises a ballot of this node.
+    @inline(__always)
+    mutating func promiseNewBallot(for handle: CacheHandle, _ context: inout ShardContext) -> Ballot
+    {
+        promise(atLeast: acceptor.promises.draw(above: .zero, &context), for: handle, &context)
+    }
+
+    mutating func version(of handle: CacheHandle, _ context: borrowing ShardContext) -> Ballot {
+        withEntry(handle) { $0.object.versions[context.scope(of: $0.key)] }
+    }
+
+    /// Whether this replica knows of no plain write of the key that its copy lacks, and is making
+    /// none.
+    @inline(__always)
+    mutating func isSettled(
+        _ key: ObjectKey, _ handle: CacheHandle, _ context: borrowing ShardContext
+    ) -> Bool {
+        var hasIntent = acceptor.contains(key)
+        if injected(.preparesBesideIntent) { hasIntent = false }
+        return !hasIntent && !stagedKeys.contains(key) && !isWatched(handle) && !isCorrupt(handle)
+            && !hasMergedRemoteValue(handle)
+            && !(hasLaggingKeys && mayLackWrite(of: key, context))
+    }
+
+    /// The write that records an expiry in the key, if its writes are totally ordered. With regions
+    /// it would remove a value whose TTL another region has extended.
+    @inline(__always)
+    mutating func removalOfExpired(_ handle: CacheHandle, _ context: inout ShardContext)
+        -> Mutation?
+    {
+        if injected(.showsUnrecordedExpiry) { return nil }
+        let nowMs = context.ttlClockMs
+        return withEntry(handle) { entry in
+            guard let removal = entry.object.removalOfExpired(nowMs: nowMs),
+                entry.object.hasValue, !entry.object.isVacated,
+                entry.spill == nil || !entry.object.isLive(nowMs: nowMs),
+                context.routing.usesBallots,
+                context.routing.replicas(of: entry.key).remote?.nodes.isEmpty != false,
+                context.isOrdered(entry.key)
+            else { return nil }
+            return removal
+        }
+    }
+    /// This replica's intent and the one that a peer has shown, as far as they are open.
+    @inline(__always)
+    mutating func openIntents(
+        of handle: CacheHandle, besides shown: AcceptedProposal?, _ context: inout ShardContext
+    ) -> [AcceptedProposal] {
+        guard shown != nil || !acceptor.isEmpty else { return [] }
+        let (key, versions) = withEntry(handle) { ($0.key, $0.object.versions) }
+        guard shown != nil || acceptor.contains(key) else { return [] }
+        return [shown, openIntent(of: handle, &context)].compactMap(\.self).filter {
+            !versions.closes($0.ballot, in: $0.scope, of: key, context)
+        }
+    }
     /// The key's open intent, for a round that may adopt it.
     @inline(never)
     mutating func openIntent(of handle: CacheHandle, _ context: inout ShardContext)
@@ -98,7 +154,9 @@ extension ReplicaStore {
             case .whole, nil:
                 withObject(handle) { Delta(decoding: intent.proposal.record, completedWith: $0) }
             }
+        let isBacked = isBacked(handle, context)
         guard let delta, merge(delta, into: handle, .needed, &context) == nil else { return }
+        if isBacked { markBacked(handle) }
         context.noteArrival(of: key, from: intent.proposer)
     }
 }

@@ -63,3 +63,13 @@ extension ReplicaStore {
         return !spill.reachesBack(to: fingerprint) && !Self.isCheapToSend(spill.stored, context)
     }
 }
+
+extension ReplicaStore {
+    /// Whether this replica cannot complete its copy of the key in time, and another may have one.
+    mutating func leavesToPeers(
+        _ key: ObjectKey, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> Bool {
+        replicas.isHeldHere && isCatchingUp(on: key, context.now)
+            && context.routing.canReachPrimary(of: replicas)
+    }
+}

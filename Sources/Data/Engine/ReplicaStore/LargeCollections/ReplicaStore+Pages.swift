@@ -74,7 +74,7 @@ extension ReplicaStore {
             // The next store may fail, and the deltas are gone.
             context.write(
                 .put(.objects, key: RecordKey.head(of: cache[handle].key), value: outline))
-            cache[handle].batch = context.batches.open
+            (cache[handle].batch, cache[handle].isBacked) = (context.batches.open, false)
         }
         store(handle: handle, &context)
     }
