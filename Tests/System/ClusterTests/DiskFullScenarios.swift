@@ -38,13 +38,14 @@ extension ClusterScenarios.DiskFullScenarios {
     @Test func `on a full disk reads and deletes go on, and writes once there is space`() throws {
         let cluster = try Cluster(nodes: 0)
         var disk: SmallDisk?
-        let node = try cluster.add {
-            disk = try SmallDisk(of: $0, mebibytes: Self.mebibytes)
+        // On a busy machine, the writes between two measurements can use up a lower floor.
+        let node = try cluster.add(["disk-floor": "64mb"]) {
+            disk = try SmallDisk(of: $0, mebibytes: 2 * Self.mebibytes)
         }
         #expect(try node.call("SET", "small", "1") == .ok)
         var probes = (0..<20).map { "{first:1}\($0)" }
         for probe in probes { #expect(try node.call("SET", probe, "1") == .ok) }
-        try disk?.fill(mebibytes: 60)
+        try disk?.fill(mebibytes: 270)
         let keys = try write("first", to: node, limit: Self.mebibytes)
         #expect((10..<Self.mebibytes).contains(keys.count))
         #expect(try node.call("SET", "other", "1").isError("DISKFULL"))
