@@ -62,7 +62,11 @@ public enum InjectedBug: CaseIterable, Sendable {
         acceptsDuplicateProposals
     case acceptsWithoutBase, purgesReceipts, directAfterDrop, forgetsDrops, keepsRoundsAfterRestart
     case preparesBelowPromise, preparesBesideIntent, directReadsGetNoIntent, directIgnoresOwnCopy
-    case readsPassWriteLocks
+    case readsPassWriteLocks, locksAfterDrop, earlyRoundEndsDrop, adoptsWithoutBase,
+        learnsFromMinority
+    case retryOvertakesWrite, takesEarlierAttemptsReply, purgesDoubtfulKeys, purgeForgetsVersion
+    case majorityOfOneSet, movesPastIntents, commitsWithoutVersion, commitsAfterAbort,
+        preparesPastExpiry
     case indexesMissMerges, indexesOutliveStreams, backfillsOverStores, queriesOneReplica
     case comparesOnlyMatches, keepsBestBeforeChecking, indexesIncrementsByValue, indexesLate
     case replacesDocuments, buriesByRumour

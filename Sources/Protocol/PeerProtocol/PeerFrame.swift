@@ -116,25 +116,28 @@ public struct PeerFrameWriter: Sendable {
     /// - Parameter header: its epoch and fence are for a frame without requests about keys.
     public mutating func take(header: PeerFrameHeader) -> [UInt8] {
         invariant(!bytes.isEmpty, "a frame holds at least one message")
-        bytes[Self.prefixSize] = Self.protocolVersion
-        Self.store(view?.epoch ?? header.epoch, at: Self.prefixSize + 1, in: &bytes)
-        Self.store(view?.fence ?? header.fence, at: Self.prefixSize + 9, in: &bytes)
+        let (epoch, fence) = (view?.epoch ?? header.epoch, view?.fence ?? header.fence)
         view = nil
-        Self.store(header.clocks.monotonicNs, at: Self.prefixSize + 17, in: &bytes)
-        Self.store(header.clocks.wallMs, at: Self.prefixSize + 25, in: &bytes)
-        Self.store(header.clocks.commonMs, at: Self.prefixSize + 33, in: &bytes)
-        let checksum = xxh3(bytes.span.extracting(Self.prefixSize..<bytes.count))
-        let length = UInt64(bytes.count - Self.prefixSize)
-        for index in 0..<4 { bytes[index] = UInt8(truncatingIfNeeded: length >> (8 * index)) }
-        Self.store(checksum, at: 4, in: &bytes)
+        var span = bytes.mutableSpan
+        span[Self.prefixSize] = Self.protocolVersion
+        Self.store(epoch, at: Self.prefixSize + 1, in: &span)
+        Self.store(fence, at: Self.prefixSize + 9, in: &span)
+        Self.store(header.clocks.monotonicNs, at: Self.prefixSize + 17, in: &span)
+        Self.store(header.clocks.wallMs, at: Self.prefixSize + 25, in: &span)
+        Self.store(header.clocks.commonMs, at: Self.prefixSize + 33, in: &span)
+        let checksum = xxh3(span.span.extracting(Self.prefixSize..<span.count))
+        let length = UInt64(span.count - Self.prefixSize)
+        for index in 0..<4 { span[index] = UInt8(truncatingIfNeeded: length >> (8 * index)) }
+        Self.store(checksum, at: 4, in: &span)
         sizeExpected = min(bytes.count, Self.sizeExpectedMax)
         var frame: [UInt8] = []
         swap(&frame, &bytes)
         return frame
     }
 
-    private static func store(_ value: UInt64, at offset: Int, in bytes: inout [UInt8]) {
-        var span = bytes.mutableSpan
+    @inline(__always)
+    private static func store(_ value: UInt64, at offset: Int, in span: inout MutableSpan<UInt8>) {
+        invariant(offset + 8 <= span.count, "a frame is shorter than its header")
         for index in 0..<8 {
             span[offset + index] = UInt8(truncatingIfNeeded: value >> (8 * index))
         }

@@ -11,8 +11,8 @@ public import MartletEssentials
 public enum PeerMessage: Sendable, Equatable {
     /// Merge this object; answer `wrote`, or, where the sender wants to hear of it and the result
     /// has more than it has sent, `wroteBeside`. With `usesReserve`, from feature level 4 on, a
-    /// replica takes it even below its disk floor. `isChosen`, from level 6 on, says that a
-    /// majority has stored it as an intent.
+    /// replica takes it even below its disk floor. `isChosen`, from level 6 on, says that its
+    /// version survives a power failure elsewhere.
     case write(
         id: UInt64, key: PeerKey, wantsDurability: Bool, record: [UInt8],
         patienceMs: UInt32 = unlimitedPatienceMs, wantsUncovered: Bool = false,

@@ -35,6 +35,10 @@ private struct Script {
         (.forgetsDrops, { $0.writeAfterDrop(ms: 120_000) }),
         (.keepsRoundsAfterRestart, { $0.restartedPeer() }),
         (.directIgnoresOwnCopy, { $0.changedOwnCopy() }), (.ignoresPromises, { $0.lowProposal() }),
+        (.locksAfterDrop, { $0.lockFromBeforeDrop() }),
+        (.earlyRoundEndsDrop, { $0.readFromBeforeDrop() }),
+        (.adoptsWithoutBase, { $0.shownPatchWithoutBase() }),
+        (.purgeForgetsVersion, { $0.purgedVersion() }),
     ]
 
     /// The key is in memory, and has no value.
@@ -121,15 +125,50 @@ private struct Script {
         return !accepts(proposal)
     }
 
-    private mutating func patchWithoutBase() -> Bool {
-        guard let none = CellChanges(from: Object(), to: Object()) else { return false }
-        return !accepts(
-            write(
-                at: 1,
-                record: ObjectPatch.encode(outline: hash(2).outline(), base: hash(1).context, none))
-        )
+    private var patch: [UInt8]? {
+        CellChanges(from: Object(), to: Object()).map {
+            ObjectPatch.encode(outline: hash(2).outline(), base: hash(1).context, $0)
+        }
     }
-
+    private mutating func patchWithoutBase() -> Bool {
+        patch != nil && !accepts(write(at: 1, record: patch))
+    }
+    private mutating func shownPatchWithoutBase() -> Bool {
+        promise(10)
+        replica.request("k", Operation("DEL"), client: 2, r: 2, w: 2, timeoutMs: 1000)
+        replica.commit()
+        guard let patch, case (let node, .lock(let round, _, _, _, _))? = replica.sent.last else {
+            return false
+        }
+        let intent = AcceptedProposal(
+            ballot: Ballot(counter: 1, node: peer), scope: 1, record: patch)
+        replica.answer(
+            .shown(id: round, ShownCopy(raised: .zero, intent: intent, record: nil)),
+            from: node.rawValue)
+        return replica.plane.counters.proposalsAdopted == 0
+    }
+    private mutating func purgedVersion() -> Bool {
+        var (promises, context) = (Promises(), replica.plane.context)
+        let version = Ballot(counter: 10, node: peer)
+        promises.forget(version: version, &context)
+        return promises.highest(at: key.position) >= version
+    }
+    /// The round may have met the other replicas before they had the transaction's write.
+    private mutating func lockFromBeforeDrop() -> Bool {
+        let sinceNs = replica.nowNs
+        replica.wait(ms: 10)
+        guard dropIntent() else { return false }
+        lock(.plain(sinceNs: max(1, sinceNs)))
+        return replica.answers.last == .refused(id: 5, .locked)
+    }
+    private mutating func readFromBeforeDrop() -> Bool {
+        let sinceNs = replica.nowNs
+        replica.wait(ms: 10)
+        guard dropIntent() else { return false }
+        var intents = replica.plane.coordination.locks.intents
+        intents.noteRepaired(key, sinceNs: sinceNs)
+        return !intents.isClear(key)
+    }
     private mutating func lowProposal() -> Bool {
         promise(10)
         return !accepts(write(at: 9, isDirect: false)) && accepts(write(at: 11))

@@ -18,7 +18,12 @@ import Testing
 /// ended well.
 private enum CounterExamples {
     static let all: [(bug: InjectedBug, play: @Sendable () throws -> Bool)] = [
-        (.mergesOnAcceptance, loserOfSetNX),
+        (.mergesOnAcceptance, { try loserOfSetNX(to: "SET k winner NX") }),
+        (.commitsWithoutVersion, { try loserOfSetNX(to: "MSET k winner other 1") }),
+        (.learnsFromMinority, ownIntentThatHasLost), (.retryOvertakesWrite, retryBehindLaterWrite),
+        (.takesEarlierAttemptsReply, lateReplyOfFirstAttempt),
+        (.purgesDoubtfulKeys, purgeDuringDoubt),
+        (.movesPastIntents, intentOfEarlierEpoch),
         (.ignoresPromises, { try lateProposal(restartsAcceptor: false) }),
         (.forgetsPromises, { try lateProposal(restartsAcceptor: true) }),
         (.skipsAdoption, { try lostNotice(then: "INCR k", gives: "2") }),
@@ -35,7 +40,7 @@ private enum CounterExamples {
     ]
 
     /// Node 2 accepts node 1's proposal, which a majority without node 2 then rules out.
-    static func loserOfSetNX() throws -> Bool {
+    static func loserOfSetNX(to command: String) throws -> Bool {
         let stage = try StagedCluster()
         try stage.sendUntilProposed("SET k loser NX", at: 1)
         stage.hold(from: [2], to: [1, 3])
@@ -44,7 +49,7 @@ private enum CounterExamples {
         stage.cut(2, from: [1, 3])
         stage.restart(1)
         stage.release(from: [1, 3], to: [1, 3])
-        let winner = try stage.ask("SET k winner NX", at: 3)
+        let winner = try stage.ask(command, at: 3)
         stage.heal(2, with: [1, 3])
         stage.releaseAll()
         stage.cluster.wait(ms: 2000)
@@ -53,6 +58,72 @@ private enum CounterExamples {
             && stage.test.ask("CONSISTENCY R ALL; DGET k").strings.dropFirst() == ["winner"]
     }
 
+    /// The same, but node 2 runs a round before it has heard of the winner.
+    static func ownIntentThatHasLost() throws -> Bool {
+        let stage = try StagedCluster()
+        try stage.sendUntilProposed("SET k loser NX", at: 1)
+        stage.hold(from: [2], to: [1, 3])
+        stage.pass(from: [1], to: [2])
+        _ = stage.cluster.network.takeHeld(.init(from: 1, to: 3))
+        stage.cut(2, from: [1, 3])
+        stage.restart(1)
+        stage.release(from: [1, 3], to: [1, 3])
+        let (client, _) = try stage.sendUntilProposed("SET k winner NX", at: 3)
+        stage.pass(from: [3], to: [1])
+        try #require(try stage.reply(client) == "OK")
+        stage.heal(2, with: [1])
+        stage.release(from: [1, 2], to: [1, 2])
+        try stage.test.ask("SET k other NX", at: 2)
+        return try stage.test.ask("DGET k", at: 2).strings.dropFirst() == ["winner"]
+    }
+    static func retryBehindLaterWrite() -> Bool {
+        func ticket(_ number: UInt64) -> Ticket {
+            var ticket = Ticket(
+                origin: NodeNumber(rawValue: 4), run: 1, number: number, connection: 7, issuedMs: 1)
+            ticket.releasedBelow = 1
+            return ticket
+        }
+        var receipts = Receipts()
+        receipts.record(.ok, for: ticket(2))
+        return receipts.find(ticket(1)) == .ruledOut
+    }
+    /// The first attempt of a pop finds no element, and its retry takes one.
+    static func lateReplyOfFirstAttempt() throws -> Bool {
+        let stage = try StagedCluster(nodes: 4)
+        let replicas = stage.test.replicas("k")
+        let origin = stage.nodes.filter { !replicas.contains($0) }[0]
+        try stage.test.ask("GET k", at: origin)
+        stage.hold(from: [origin], to: replicas)
+        stage.hold(from: replicas, to: [origin])
+        let client = try stage.send("LPOP k", at: origin)
+        let first = try #require(
+            stage.cluster.network.held.first {
+                $0.messages.contains { if case .forward = $0 { true } else { false } }
+            }?.to)
+        stage.pass(from: [origin], to: [first])
+        stage.cluster.wait(ms: 700)
+        try stage.test.ask("RPUSH k job", at: first)
+        stage.pass(from: [origin], to: replicas)
+        stage.pass(from: [first], to: [origin])
+        stage.releaseAll()
+        return try stage.reply(client) == "job"
+    }
+    static func purgeDuringDoubt() throws -> Bool {
+        let stage = try StagedCluster()
+        try stage.sendUntilProposed("INCR k", at: 1)
+        stage.cut(1, from: [2, 3])
+        let position = ObjectKey(Array("k".utf8)).position
+        return try stage.test.plane(1).coordination.isWriting(
+            in: position...position, startedNs: .max - 1)
+    }
+    static func intentOfEarlierEpoch() throws -> Bool {
+        let stage = try acknowledgeWithoutNotice()
+        stage.releaseAll()
+        stage.cluster.governance.propose(.split(partitions: 128), at: 1)
+        stage.cluster.wait(ms: 50)
+        let plane = try stage.test.plane(2)
+        return plane.store.acceptor.oldestEpoch(plane.context) < plane.context.routing.epoch
+    }
     /// Node 2 has promised node 3's ballot when a lower one arrives.
     static func lateProposal(restartsAcceptor: Bool) throws -> Bool {
         let stage = try StagedCluster()
@@ -204,6 +275,29 @@ private enum CounterExamples {
         #expect(try stage.test.replies(client).map(\.summary) == ["1", "2", "3", "abc"])
     }
 
+    @Test
+    func `a round that finds an intent at a majority neither waits for its notice nor adopts it`()
+        throws
+    {
+        let stage = try StagedCluster()
+        try stage.sendUntilProposed("INCR k", at: 3)
+        stage.hold(from: [1, 2], to: [3])
+        stage.pass(from: [3], to: [1, 2])
+        let client = try stage.send("INCR k", at: 2)
+        #expect(client.openCount == 0)
+        #expect(try stage.reply(client) == "2")
+        #expect(try stage.test.plane(2).counters.proposalsAdopted == 0)
+    }
+    @Test func `a replica that refuses a chosen proposal loses its lock`() throws {
+        let stage = try StagedCluster()
+        try stage.send("SADD k a", at: 1)
+        try stage.send("SADD k b", at: 2)
+        try stage.sendUntilProposed("CONSISTENCY W ALL; SADD k c", at: 1)
+        stage.cluster.post(.spaceChanged(isLow: true), to: 3, shard: 0)
+        stage.pass(from: [1], to: [2])
+        stage.releaseAll()
+        #expect(try stage.test.plane(3).coordination.locks.keyLocks.isEmpty)
+    }
     @Test func `a version adds at most 16 bytes to a record`() throws {
         let stage = try StagedCluster()
         try stage.send("SET k v", at: 1)

@@ -261,6 +261,35 @@ import Testing
         #expect(reply == (bug == nil ? "[2, 1]" : "[1, 1]"))
     }
 
+    @Test(arguments: [InjectedBug?.none, .commitsAfterAbort])
+    func `a slow driver finds that it was aborted`(bug: InjectedBug?) throws {
+        let stage = try stage()
+        let (client, _) = try send(Self.increment, until: .decide, stage)
+        stage.release(from: [2, 3], to: [2, 3])
+        try #require(try stage.ask(Self.increment, at: 3) == "[1, 1]")
+        let reply = try injecting(bug) {
+            stage.releaseAll()
+            return try stage.reply(client)
+        }
+        #expect(reply == (bug == nil ? "[2, 2]" : "[1, 1]"))
+    }
+    /// A client may have read `k1` after the expiry time.
+    @Test(
+        arguments: [InjectedBug?.none, .preparesPastExpiry],
+        ["PEXPIRE h 50", "HPEXPIRE h 50 FIELDS 1 f"])
+    func `a key that expires before the last prepare is seen as expired`(
+        bug: InjectedBug?, expiry: String
+    ) throws {
+        let stage = try stage()
+        try stage.send("HSET h f seen g 1; \(expiry)", at: 1)
+        let (client, _) = try send("MULTI; HGET h f; SET k1 1; EXEC", until: .prepare, stage)
+        stage.cluster.wait(ms: 60)
+        let reply = try injecting(bug) {
+            stage.releaseAll()
+            return try stage.reply(client)
+        }
+        #expect(reply?.contains("seen") == (bug != nil))
+    }
     /// Otherwise two attempts that each write what the other reads could both commit.
     @Test(arguments: [InjectedBug?.none, .directReadsGetNoIntent])
     func `a key that was only read stays blocked through a restart`(bug: InjectedBug?) throws {

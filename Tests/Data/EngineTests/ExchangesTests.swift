@@ -44,7 +44,7 @@ import Testing
     }
 
     private static func question(_ effect: ShardEffect) -> (id: UInt64, question: TreeRequest)? {
-        guard case .send(peer, .tree(let id, let question), _, _) = effect else { return nil }
+        guard case .send(peer, .tree(let id, let question), _, _, _) = effect else { return nil }
         return (id, question)
     }
 

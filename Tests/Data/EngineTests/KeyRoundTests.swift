@@ -103,6 +103,14 @@ import Testing
         #expect(effect == .adopt(intent(bug == nil ? 5 : 3)) && round.state == .adopting)
     }
 
+    @Test func `an intent is chosen if its acceptors and the coordinator are a majority`() throws {
+        var round = try locking([1, 2, 0], of: 5)
+        _ = round.apply(.shown(intent(3), by: 1))
+        _ = round.apply(.shown(intent(5), by: 2))
+        #expect(!round.provesChosen(ballot(5)))
+        _ = round.apply(.shown(intent(5), by: 1))
+        #expect(round.provesChosen(ballot(5)) && !round.provesChosen(ballot(3)))
+    }
     @Test func `one acceptance and its own choose a proposal`() throws {
         var round = try proposing()
         #expect(round.apply(.failed(at: 1, .conflict)) == .none)

@@ -39,7 +39,7 @@ import Testing
     /// The number of entries in each append since the first round.
     private var sent: [Int] {
         log.context.effects.compactMap {
-            guard case .send(_, .log(let message), _, _) = $0,
+            guard case .send(_, .log(let message), _, _, _) = $0,
                 case .append(let append) = message.body
             else { return nil }
             return append.entries.count

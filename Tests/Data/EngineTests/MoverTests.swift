@@ -82,7 +82,7 @@ import Testing
             context.now.monotonicNs += 100_000_000
             streams.tick(&store, &context)
             return context.effects.compactMap { effect in
-                guard case .send(let source, .tree(let id, let wire), _, _) = effect,
+                guard case .send(let source, .tree(let id, let wire), _, _, _) = effect,
                     case .stream(let from, let acceptsFile) = MaintenanceRequest(
                         wire, isFromPurge: false)
                 else { return nil }

@@ -70,7 +70,7 @@ import Testing
 
     private var sent: [(to: NodeNumber, message: PeerMessage)] {
         context.effects.compactMap {
-            if case .send(let node, let message, _, _) = $0 { (node, message) } else { nil }
+            if case .send(let node, let message, _, _, _) = $0 { (node, message) } else { nil }
         }
     }
 

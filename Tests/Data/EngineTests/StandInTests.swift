@@ -118,6 +118,7 @@ import Testing
         replica.commit()
         replica.openLinks()
         replica.wait(ms: 20)
+        replica.commit()
         while !replica.hintScans.isEmpty { replica.scanHints() }
         for handoff in replica.handoffs {
             replica.answer(

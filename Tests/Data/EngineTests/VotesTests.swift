@@ -1,4 +1,5 @@
 import MartletEssentials
+import MartletInjection
 import MartletPeerProtocol
 import MartletPlacement
 import MartletReplication
@@ -10,6 +11,20 @@ import Testing
 /// A partition moves from node 3 to node 4. One primary has accepted a proposal and another has
 /// refused it, so a majority of both sets needs the companion.
 @Suite struct VotesTests {
+    @Test(arguments: [InjectedBug?.none, .majorityOfOneSet])
+    func `a majority of the old primaries is not enough`(bug: InjectedBug?) {
+        let (nodes, partition) = (
+            (1...4).map { NodeNumber(rawValue: $0) }, PartitionID(rawValue: 0)
+        )
+        let transfer = Transfer(
+            partition: partition, newcomer: nodes[3], leaver: nodes[0], stage: .filling, since: 1)
+        let replicas = ReplicaSet(
+            of: partition, in: Partitioning(count: 64),
+            .init(primaries: Array(nodes[..<3]), fallbacks: [], transfer: transfer, remote: nil),
+            by: PlacementView(epoch: 1, fence: 1), for: nodes[0], isUnverified: false)
+        #expect(injecting(bug) { replicas.isMajority(PlaceSet(first: 2)) } == (bug != nil))
+        #expect(replicas.isMajority(PlaceSet(first: 2).union(PlaceSet(3))))
+    }
     @Test(arguments: [
         (Transfer.Stage.serving, PeerMessage.Refusal.notReplica, true),
         (.serving, .overloaded, false), (.filling, .notReplica, false),

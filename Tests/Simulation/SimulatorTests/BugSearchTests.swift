@@ -50,6 +50,17 @@ import Testing
         }
     }
 
+    @Test func `every rule of the model has an injected bug`() throws {
+        let file = URL(filePath: #filePath).deletingLastPathComponent().appending(
+            path: "../../../tools/lib/model/scenario.h")
+        let rules = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
+            .drop { $0 != "    none," }.dropFirst().prefix { $0 != "};" }.filter {
+                $0.contains(",")
+            }
+        let bugs = Set(InjectedBug.allCases.map { "\($0)" })
+        #expect(rules.count > 50)
+        #expect(rules.filter { !bugs.contains(String($0.split(separator: " ").last ?? "")) } == [])
+    }
     @Test func `a failing run shrinks, and shows the history of its key`() throws {
         let bug = try #require(BugSearch.all.first { $0.name == "lastWriterWins" })
         let seed = try #require(try bug.run(firstSeed: 1)).seed

@@ -197,7 +197,7 @@ private final class Victim {
         case .read(let keys, let token, _, _):
             apply(.read(token, .values(InlineFirst(keys.map { records[$0] }))))
         case .write(.put(_, let key, let value)): records[key] = value
-        case .send(_, let message, _, _):
+        case .send(_, let message, _, _, _):
             if let id = message.requestID, asked.count < 50 { asked.append(id) }
         case .answer: answersToPeers += 1
         case .reply(_, let reply, _):

@@ -68,7 +68,7 @@ void addKeyCases(std::vector<Case>& cases) {
          WITHOUT(adoptHighest), WITHOUT(coordinatorPromises), WITHOUT(ownProposalBlocks),
          WITHOUT(directNeedsNoIntent), WITHOUT(directIncludesCopy), WITHOUT(restartKeepsPromises),
          WITHOUT(restartKeepsIntents), WITHOUT(doubtsAreSettled), WITHOUT(settlementProposes),
-         WITHOUT(duplicatesAreDropped)});
+         WITHOUT(duplicatesAreDropped), WITHOUT(learningNeedsMajority)});
     add(cases, "key/settlements", {{update(A), update(B)}, 2, lateWrites | settlements});
     add(cases, "key/one-coordinator", {{update(A), update(A)}, 2, restarts});
     add(cases, "key/durable", {{update(A), update(B)}, 2, restarts | storedOwnIntent});

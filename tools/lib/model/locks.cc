@@ -52,6 +52,7 @@ void Protocol::beginLocking(int task, int stage) {
 void Protocol::continueLocking(int task) {
     const Task& self = now.tasks[task];
     const Round& round = self.round;
+    learn(task);
     open(task);
     for (int node = 0; node < nodeCount; node++) {
         if (!contains(holders(round.stage) & ~round.answered & ~round.refusing, node)) continue;
@@ -84,6 +85,24 @@ void Protocol::grant(State& state, int task, int node) const {
     if (isMajority(round.answered, round.stage) && !runs(task, Operation::transaction)) {
         round.answered = holders(round.stage);
     }
+}
+
+// The coordinator merges its own intent if enough grants have shown it too. One has, so only n = 5
+// needs a count.
+void Protocol::learn(int task) {
+    const Task& self = now.tasks[task];
+    const Replica& own = replicaOf(task, self.node);
+    if (!own.hasIntent() || !isMajority(self.round.answered, self.round.stage)) return;
+    if (self.round.stage == joint || self.round.stage == serving) return;
+    int acceptors = 0;
+    for (int node = 0; node < nodeCount; node++) {
+        acceptors += replicaOf(task, node).intent.version == own.intent.version;
+    }
+    const bool isChosen = self.round.intent.version == own.intent.version &&
+                          (!scenario.has(fiveReplicas) || acceptors >= 3);
+    if (!isChosen && follows(Rule::learningNeedsMajority)) return;
+    State& next = step("learns that its intent is chosen", task, self.node);
+    merge(next, self.key, self.node, own.intent);
 }
 
 // The coordinator promises last. It then adopts an intent, or evaluates its command.

@@ -76,6 +76,7 @@ private:
     void beginLocking(int task, int stage);
     void continueLocking(int task);
     void grant(State& state, int task, int node) const;
+    void learn(int task);
     void open(int task);
     void beginSettlement(int task);
 

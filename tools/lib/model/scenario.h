@@ -19,81 +19,82 @@ enum KeyName { x, y };
 // The stages of a move. `joint` stands for both `announced` and `filling`.
 enum Stage : uint8_t { seeding, joint, serving, moved };
 
-// The rules that a variant can remove.
+// The rules that a variant can remove, each with the injected bug that removes it from the server.
 enum class Rule {
     none,
     // Ballots
-    promisesRefuse,
-    mergeOnlyChosen,
-    choiceNeedsMajority,
-    adoption,
-    adoptHighest,
-    coordinatorPromises,
-    ownProposalBlocks,
-    raiseRestartsRound,
-    directIsLastPromise,
-    directNeedsNoIntent,
-    directIncludesCopy,
-    readAwaitsOwnIntent,
-    readAwaitsPeerIntent,
-    restartKeepsPromises,
-    restartKeepsIntents,
+    promisesRefuse,           // ignoresPromises
+    mergeOnlyChosen,          // mergesOnAcceptance
+    choiceNeedsMajority,      // choosesByOneAcceptance
+    learningNeedsMajority,    // learnsFromMinority
+    adoption,                 // skipsAdoption
+    adoptHighest,             // adoptsLowest
+    coordinatorPromises,      // coordinatorSkipsPromise
+    ownProposalBlocks,        // acceptsBesideOwnProposal
+    raiseRestartsRound,       // keepsStaleGrants
+    directIsLastPromise,      // proposesWithoutLocks
+    directNeedsNoIntent,      // directBesideIntent
+    directIncludesCopy,       // acceptsUnseenCopy
+    readAwaitsOwnIntent,      // readsPassIntents
+    readAwaitsPeerIntent,     // readsPassIntents
+    restartKeepsPromises,     // forgetsPromises
+    restartKeepsIntents,      // forgetsAcceptances
     // Doubts
-    doubtsAreSettled,
-    settlementProposes,
-    duplicatesAreDropped,
+    doubtsAreSettled,         // repeatsDoubtfulProposals
+    settlementProposes,       // retryRepliesAtOnce
+    duplicatesAreDropped,     // acceptsDuplicateProposals
     // Receipts
-    retryFindsReceipt,
-    firstAttemptFindsReceipt,
-    retryAlwaysProposes,
-    onlyLastAttemptReplies,
-    releaseStaysInHead,
-    laterWriteRulesOut,
+    retryFindsReceipt,        // keepsNoReceipts
+    firstAttemptFindsReceipt, // firstAttemptIgnoresReceipt
+    retryAlwaysProposes,      // retryRepliesAtOnce
+    onlyLastAttemptReplies,   // takesEarlierAttemptsReply
+    releaseStaysInHead,       // ignoresReleases
+    laterWriteRulesOut,       // retryOvertakesWrite
     // Purge
-    purgeNeedsAllReplicas,
-    purgeOutlastsMessages,
-    purgeAwaitsDoubts,
-    purgeRaisesFloor,
-    purgeAwaitsTickets,
+    purgeNeedsAllReplicas,    // purgesByMajority
+    purgeOutlastsMessages,    // purgesAtOnce
+    purgeAwaitsDoubts,        // purgesDoubtfulKeys
+    purgeRaisesFloor,         // purgeForgetsVersion
+    purgeAwaitsTickets,       // purgesReceipts
     // Moves
-    jointMajorities,
-    stageAwaitsIntents,
-    stageRefusesEarlier,
-    newcomerIsCompared,
+    jointMajorities,          // majorityOfOneSet
+    stageAwaitsIntents,       // movesPastIntents
+    stageRefusesEarlier,      // takesOldStage
+    newcomerIsCompared,       // believesNewcomers
     // Transactions
-    prepareNeedsLock,
-    readLocksAreConfirmed,
-    preparedBlocksWriters,
-    preparedBlocksReads,
-    commitHasVersion,
-    abortWins,
-    decisionOutlivesWrites,
-    writeLockRefusesReads,
+    prepareNeedsLock,         // storesIntentsWithoutLocks
+    readLocksAreConfirmed,    // skipsLockConfirmation
+    preparedBlocksWriters,    // dropsIntents
+    preparedBlocksReads,      // readsPassTransactions
+    commitHasVersion,         // commitsWithoutVersion
+    abortWins,                // commitsAfterAbort
+    decisionOutlivesWrites,   // forgetsDecisionEarly
+    writeLockRefusesReads,    // readsPassWriteLocks
     // Dropped intents
-    dropRefusesEarlierRounds,
-    dropRefusesDirect,
-    dropRefusesBranches,
-    dropLastsUntilSettled,
-    settlementFollowsDrop,
-    reconnectRestartsRounds,
+    dropRefusesEarlierRounds, // locksAfterDrop
+    dropRefusesDirect,        // directAfterDrop
+    dropRefusesBranches,      // directAfterDrop
+    dropLastsUntilSettled,    // forgetsDrops
+    settlementFollowsDrop,    // earlyRoundEndsDrop
+    reconnectRestartsRounds,  // keepsRoundsAfterRestart
     // Direct attempts
-    beginNeedsNoIntent,
-    coordinatorComparesBase,
-    peerComparesBase,
-    prepareNeedsNoIntent,
-    prepareNeedsNoProposal,
-    prepareIsPromise,
-    directReadsGetIntents,
-    lockedReadsGetIntents,
-    emptyIntentsAreDurable,
-    checksFollowAllBegins,
+    beginNeedsNoIntent,       // preparesBesideIntent
+    coordinatorComparesBase,  // directIgnoresOwnCopy
+    peerComparesBase,         // locksDifferingCopy
+    prepareNeedsNoIntent,     // preparesBesideIntent
+    prepareNeedsNoProposal,   // preparesBesideIntent
+    prepareIsPromise,         // preparesBelowPromise
+    directReadsGetIntents,    // directReadsGetNoIntent
+    lockedReadsGetIntents,    // directReadsGetNoIntent
+    emptyIntentsAreDurable,   // directReadsGetNoIntent
+    checksFollowAllBegins,    // skipsLockConfirmation
     // Patches
-    acceptorHoldsBase,
-    adopterHoldsBase,
+    acceptorHoldsBase,        // acceptsWithoutBase
+    adopterHoldsBase,         // adoptsWithoutBase
     // Expiry
-    readLocksExpiredKey,
-    expiryIsChosen,
-    preparesPrecedeExpiry,
+    readLocksExpiredKey,      // showsUnrecordedExpiry
+    expiryIsChosen,           // showsUnrecordedExpiry
+    preparesPrecedeExpiry,    // preparesPastExpiry
 };
 
 // A key's value is a set of elements. Each command adds its own, so a reply shows what it has seen.

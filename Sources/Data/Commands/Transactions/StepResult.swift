@@ -108,6 +108,8 @@ public enum StepResult {
         public let isReplicated: Bool
         /// Whether those intents and the decision are all that the write's quorum asks for.
         public var isQuorum = false
+        /// In a direct attempt: when something that the branch has seen expires, in ms since 1970.
+        public var expiryMs: UInt64?
 
         public init(_ writes: Writes, isReplicated: Bool = false) {
             (self.writes, self.isReplicated) = (writes, isReplicated)
@@ -125,7 +127,9 @@ public enum StepResult {
             } else {
                 self.init(.none, isReplicated: isReplicated)
             }
-            if case .array(let parts) = reply { isQuorum = parts.count > 1 }
+            guard case .array(let parts) = reply, parts.count > 1 else { return }
+            isQuorum = parts[1] == .integer(1)
+            if parts.count > 2, case .integer(let ms) = parts[2] { expiryMs = UInt64(clamping: ms) }
         }
 
         public var reply: Reply {
@@ -135,6 +139,11 @@ public enum StepResult {
                 case .record(let record): .bulk(record)
                 case .tooLarge: .integer(0)
                 }
+            if let expiryMs {
+                return .array([
+                    inner, .integer(isQuorum ? 1 : 0), .integer(Int64(clamping: expiryMs)),
+                ])
+            }
             return isReplicated ? .array(isQuorum ? [inner, .integer(1)] : [inner]) : inner
         }
     }

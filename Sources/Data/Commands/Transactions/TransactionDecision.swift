@@ -1,4 +1,5 @@
 public import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
 internal import MartletPlacement
 public import MartletRESP
@@ -55,9 +56,9 @@ public enum TransactionDecision {
         ) { input throws(CommandFailure) in
             let hash = try input.hash() ?? .empty
             // With both, the commit record was never acknowledged, nor read by a quorum.
-            guard hash.field(named: abort) == nil else {
-                return Outcome(StepResult.Decision.aborted.reply)
-            }
+            var isAborted = hash.field(named: abort) != nil
+            if injected(.commitsAfterAbort) { isAborted = false }
+            guard !isAborted else { return Outcome(StepResult.Decision.aborted.reply) }
             if let field = hash.field(named: commit) {
                 let found: StepResult.Decision =
                     proposal == nil ? .committed(record: field.value) : .accepted

@@ -180,12 +180,13 @@ extension Coordination {
         if !precomputations.isEmpty { storePrecomputed(&store, &context) }
         if !logs.all.isEmpty { logs.noteStored(&storeWaiters, &queues, &replies, &store, &context) }
         participant.preparations.noteStored(&replies, &context)
+        store.acceptor.noteStored(&context)
         while let (id, isDurable) = writes.takeStored(context) {
             noteWritten(id, by: context.routing.node, isDurable: isDurable, &store, &context)
         }
     }
 
-    /// The key's intent has closed, or is overdue.
+    /// See `Acceptor.settled`.
     mutating func noteSettled(
         _ key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {

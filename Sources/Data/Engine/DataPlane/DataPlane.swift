@@ -191,6 +191,7 @@ public struct DataPlane: Sendable {
         context.watchDisk()
         if wasStalled, !context.disk.isStalled { maintenance.catchUp(&context) }
         maintenance.beginTick(&store, &context)
+        store.acceptor.promises.tick(&context)
         coordination.tick(&store, &context)
         for one in early.take(until: nowNs) {
             dispatch(one.late(nowNs: nowNs), from: one.node, link: one.link, one.header)

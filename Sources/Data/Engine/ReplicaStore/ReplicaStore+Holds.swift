@@ -1,3 +1,6 @@
+internal import MartletEssentials
+internal import MartletObjects
+
 /// What a message about a key has to wait for.
 ///
 /// A reply must not show what a power failure can undo. A chosen write is durable as a majority's
@@ -27,4 +30,16 @@ extension ReplicaStore {
 
     @inline(__always)
     mutating func markBacked(_ handle: CacheHandle) { cache[handle].isBacked = true }
+    /// The object's version if it is backed. Pass that to `keepBacked` after merging a peer's backed copy.
+    @inline(__always)
+    mutating func backedVersion(of handle: CacheHandle, _ context: borrowing ShardContext)
+        -> Ballot?
+    {
+        isBacked(handle, context) ? withObject(handle) { $0.versions.highest } : nil
+    }
+    /// A copy that raises the version has brought a chosen write.
+    @inline(__always)
+    mutating func keepBacked(_ handle: CacheHandle, above version: Ballot?) {
+        if let version, withObject(handle, { $0.versions.highest }) > version { markBacked(handle) }
+    }
 }

@@ -33,6 +33,13 @@ struct Batches: Sendable {
 
     /// `hold`, or `.none` if it is reached.
     func left(of hold: Hold) -> Hold { isReached(hold) ? .none : hold }
+    /// A hold that is reached only when both are.
+    @inline(__always)
+    func hold(_ first: Hold, and second: Hold) -> Hold {
+        guard !isReached(second) else { return first }
+        return Hold(
+            batch: max(first.batch, second.batch), isDurable: first.isDurable || second.isDurable)
+    }
 
     /// The batch of the latest write.
     var last: UInt64 { hasStores ? open : open - 1 }

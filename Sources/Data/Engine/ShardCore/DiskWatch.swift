@@ -25,7 +25,7 @@ struct DiskWatch: Sendable {
     /// Whether the stall has lasted long enough for peers that share it to have said so.
     var isStallSettled: Bool { isStalled && waitedNs >= Self.settleNs }
 
-    fileprivate var latencyNs: UInt64 { min(slowest.ns, Self.latencyNsMax) }
+    var latencyNs: UInt64 { min(slowest.ns, Self.latencyNsMax) }
 
     /// Returns whether to request an fsync, so that a missing request does not pass for a stall.
     mutating func tick(

@@ -94,7 +94,7 @@ extension ShardEffect {
     @inlinable
     public var hold: Hold {
         switch self {
-        case .reply(_, _, let hold), .send(_, _, _, let hold), .answer(_, _, let hold),
+        case .reply(_, _, let hold), .send(_, _, _, let hold, _), .answer(_, _, let hold),
             .read(_, _, _, let hold), .scan(_, _, _, _, let hold), .bulk(_, let hold),
             .keyChanged(_, let hold):
             hold

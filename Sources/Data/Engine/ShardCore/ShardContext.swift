@@ -138,9 +138,10 @@ struct ShardContext: Sendable {
     /// Sends a request about a key that these replicas hold.
     mutating func send(
         _ message: PeerMessage, to node: NodeNumber, about replicas: ReplicaSet,
-        after hold: Hold = .none
+        after hold: Hold = .none, isDeferrable: Bool = false
     ) {
-        effects.append(.send(node, message, by: replicas.view, after: hold))
+        effects.append(
+            .send(node, message, by: replicas.view, after: hold, isDeferrable: isDeferrable))
     }
 
     /// How many primaries other than this node are reachable and above their disk floor.

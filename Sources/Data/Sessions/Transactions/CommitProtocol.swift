@@ -134,12 +134,13 @@ struct CommitProtocol {
     /// Takes the replies to the last effect.
     ///
     /// - Parameter isStalled: whether the clients wait for a silent member.
-    mutating func receive(_ replies: [Reply], isStalled: @autoclosure () -> Bool = false) -> Effect
-    {
+    mutating func receive(
+        _ replies: [Reply], nowMs: UInt64 = 0, isStalled: @autoclosure () -> Bool = false
+    ) -> Effect {
         switch state {
         case .validating:
             return areValid(replies[...]) ? storeSeparately(releasing: []) : end(.abort(.lost))
-        case .preparing: return notePrepared(replies)
+        case .preparing: return notePrepared(replies, nowMs: nowMs)
         case .releasing: return decide()
         case .deciding(let mayCommit): return noteDecision(replies[0], mayCommit: mayCommit)
         case .storing(let hasDecision):
@@ -180,7 +181,7 @@ struct CommitProtocol {
 
     // MARK: Two phases
 
-    private mutating func notePrepared(_ replies: [Reply]) -> Effect {
+    private mutating func notePrepared(_ replies: [Reply], nowMs: UInt64) -> Effect {
         for reply in replies.prefix(steps.prepared.count) {
             switch StepResult.Prepare.decode(reply) {
             case .success(let result): prepared.append(result)
@@ -188,6 +189,10 @@ struct CommitProtocol {
             }
         }
         guard areValid(replies[steps.prepared.count...]) else { return end(.abort(.lost)) }
+        // A direct attempt takes effect now, so what it has seen must still be there.
+        var hasExpired = prepared.contains { $0.expiryMs ?? .max <= nowMs }
+        if injected(.preparesPastExpiry) { hasExpired = false }
+        guard !hasExpired else { return end(.abort(.lost)) }
         guard plan.hasStrictKey, !plan.isDirect, !plan.read.isEmpty else { return decide() }
         return send(Steps(released: plan.read), in: .releasing)
     }

@@ -122,7 +122,9 @@ extension Driver {
         desk.batches.send(items, for: sender) { [self] replies in
             let (desk, wanted) = (desk, sender.consistency)
             carryOut(
-                commitProtocol.receive(replies, isStalled: desk.awaitsSilentMember(under: wanted)))
+                commitProtocol.receive(
+                    replies, nowMs: desk.host.now.wallMs,
+                    isStalled: desk.awaitsSilentMember(under: wanted)))
         }
     }
 

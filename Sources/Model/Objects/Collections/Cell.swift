@@ -113,7 +113,10 @@ struct Cell: Sendable, Equatable {
     var winner: CellEntry? { entries.lazy.filter(\.isValue).max { $0.isEarlier(than: $1) } }
 
     /// The longest TTL of the field's last life.
-    var deadlineMs: UInt64? { hasTTL ? (withoutEarlierLives ?? self).life.deadlineMs : nil }
+    var deadlineMs: UInt64? {
+        let life = life
+        return (life.cut == nil ? life : withoutEarlierLives?.life ?? life).deadlineMs
+    }
 
     func isLive(nowMs: UInt64) -> Bool { hasContent && deadlineMs.map { $0 > nowMs } ?? true }
 

@@ -73,6 +73,13 @@ struct CellTable: Sendable, Equatable {
 
     /// Of the fields of a hash.
     func expiredCount(nowMs: UInt64) -> Int { index.count(upTo: min(nowMs, Self.marksKey - 1)) }
+    func nextExpiryMs(after nowMs: UInt64) -> UInt64? {
+        let next = expiredCount(nowMs: nowMs)
+        guard next < index.count, case let ms = index[next].key, ms < Self.marksKey else {
+            return nil
+        }
+        return ms
+    }
 
     /// Whether so many of its cells may be copied into a new table in memory.
     private func mayRebuild(keeping kept: Int) -> Bool {

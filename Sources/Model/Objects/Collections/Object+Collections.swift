@@ -99,6 +99,14 @@ extension Object {
         collections?.table(.hash)?.expiredCount(nowMs: nowMs) ?? 0
     }
 
+    /// When the key or one of its fields expires next; nil for never.
+    public func nextExpiryMs(after nowMs: UInt64) -> UInt64? {
+        guard isLive(nowMs: nowMs) else { return nil }
+        guard let fieldMs = collections?.table(.hash)?.nextExpiryMs(after: nowMs) else {
+            return deadlineMs
+        }
+        return min(fieldMs, deadlineMs ?? .max)
+    }
     /// Whether the key or one of its fields has expired between these times.
     public func hasExpired(afterMs: UInt64, untilMs: UInt64) -> Bool {
         isExpired(nowMs: untilMs) && !isExpired(nowMs: afterMs)

@@ -13,18 +13,26 @@ extension Cell {
     /// ended before that.
     var life: Life {
         guard hasTTL else { return .unlimited }
-        let winner = winner
-        let latest = entries.reduce(Timestamp.zero) { $1.isContent ? max($0, $1.stamp) : $0 }
-        return Life(containing: latest, among: entries.indices) { index in
-            guard case .expiry(let deadlineMs, let subject, var span) = entries[index].role else {
-                return nil
+        var (latest, winner) = (
+            Timestamp.zero, (stamp: Timestamp, dot: Dot, identity: UInt64)?.none
+        )
+        entries.forEach { entry in
+            if entry.isContent { latest = max(latest, entry.stamp) }
+            if entry.isValue, winner.map({ ($0.stamp, $0.dot) < (entry.stamp, entry.dot) }) ?? true
+            {
+                winner = (entry.stamp, entry.dot, entry.identity)
             }
-            if span.isImplicit { span.until = TTLSpan.end }
-            let counts = subject == winner?.identity ?? 0 || span.until < winner?.stamp ?? .zero
-            return counts ? (span, deadlineMs) : nil
         }
+        var counted = InlineFirst<(span: TTLSpan, deadlineMs: UInt64?)>()
+        entries.forEach { entry in
+            guard case .expiry(let deadlineMs, let subject, var span) = entry.role else { return }
+            if span.isImplicit { span.until = TTLSpan.end }
+            if subject == winner?.identity ?? 0 || span.until < winner?.stamp ?? .zero {
+                counted.append((span, deadlineMs))
+            }
+        }
+        return Life(containing: latest, among: counted.indices) { counted[$0] }
     }
-
     /// The cell without its earlier lives; nil if it has none.
     var withoutEarlierLives: Cell? {
         guard hasSpans, life.cut != nil else { return nil }

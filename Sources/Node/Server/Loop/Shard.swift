@@ -96,6 +96,8 @@ final class Shard {
     /// Fires where the data plane wants to be woken before the next tick, and what it is set to.
     private var wakeTimer: Timer?
     private var wakeNs = UInt64.max
+    /// Set while messages wait for their connections' next frames.
+    private var deferralTimer: Timer?
     private var damagedRecords: UInt64 = 0
     private var passCount: UInt64 = 0
     private var backgroundTime = BackgroundTime()
@@ -431,11 +433,12 @@ final class Shard {
             } else {
                 mail.send(.reply(number, reply), to: target)
             }
-        case .send(let node, let message, let view, _):
+        case .send(let node, let message, let view, _, let isDeferrable):
             let isAsynchronous = peers.wan.isLimited && dataPlane.isAsynchronous(message, to: node)
-            if !peers.send(message, to: node, by: view, isAsynchronous: isAsynchronous) {
-                refuse(message, of: node)
-            }
+            let isQueued = peers.send(
+                message, to: node, by: view, isAsynchronous: isAsynchronous,
+                isDeferrable: isDeferrable)
+            if !isQueued { refuse(message, of: node) }
         case .answer(let link, let message, _):
             let target = link.loop
             if target == index {
@@ -494,6 +497,9 @@ final class Shard {
             monotonicNs: own.monotonicNs, wallMs: own.wallMs,
             commonMs: services.clock.isShared ? now.wallMs : 0)
         peers.flush(PeerFrameHeader(epoch: topology.epoch, clocks: clocks))
+        if let deferralTimer, peers.hasDeferred != deferralTimer.isSet {
+            if peers.hasDeferred { deferralTimer.set(afterMs: 1) } else { deferralTimer.cancel() }
+        }
         // A client that had room again has gone on: its stores need a batch of their own.
         let hasMore = clients.endPass { services.mailboxes[$0].count }
         var wakeNs = dataPlane.readNextWakeNs()
@@ -635,8 +641,9 @@ final class Shard {
         let second = Timer(loop: loop) { [unowned self] in secondPassed() }
         second.set(afterMs: 1000, repeatingEveryMs: 1000)
         let wake = Timer(loop: loop) { [unowned self] in woken() }
-        wakeTimer = wake
-        timers = [tick, second, wake]
+        let deferral = Timer(loop: loop) { [unowned self] in peers.releaseDeferred() }
+        (wakeTimer, deferralTimer) = (wake, deferral)
+        timers = [tick, second, wake, deferral]
         if case .every(let periodMs) = configuration.walSync {
             let sync = Timer(loop: loop) { [unowned self] in requestSync() }
             sync.set(afterMs: UInt64(periodMs), repeatingEveryMs: UInt64(periodMs))

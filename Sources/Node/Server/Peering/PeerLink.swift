@@ -115,7 +115,7 @@ final class PeerLink: StreamHandler {
     /// Queues a message; false when the link is down, or too much waits for the peer already.
     func send(
         _ message: PeerMessage, by view: PlacementView? = nil, isAsynchronous: Bool = false,
-        queueBytesMax: Int
+        isDeferrable: Bool = false, queueBytesMax: Int
     ) -> Bool {
         guard isReady else { return false }
         guard output.queuedBytes < queueBytesMax, backlog.hasRoom || message.requestID == nil else {
@@ -127,7 +127,7 @@ final class PeerLink: StreamHandler {
         {
             return false
         }
-        output.append(message, by: view, isAsynchronous: isAsynchronous)
+        output.append(message, by: view, isAsynchronous: isAsynchronous, isDeferrable: isDeferrable)
         if message.isAnsweredSoon { isAwaiting = true }
         if message.requestID != nil { backlog.noteSent() }
         return true

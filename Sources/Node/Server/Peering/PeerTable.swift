@@ -78,14 +78,16 @@ final class PeerTable {
     /// Queues a message on our connection to `node`; false when there is none or too much waits.
     ///
     /// - Parameter isAsynchronous: see `DataPlane.isAsynchronous`.
+    /// - Parameter isDeferrable: whether it waits for another message, or for `releaseDeferred`.
     func send(
         _ message: PeerMessage, to node: NodeNumber, by view: PlacementView? = nil,
-        isAsynchronous: Bool = false
+        isAsynchronous: Bool = false, isDeferrable: Bool = false
     ) -> Bool {
         let index = Int(node.rawValue)
         guard index < links.count, let link = links[index] else { return false }
         return link.send(
-            message, by: view, isAsynchronous: isAsynchronous, queueBytesMax: queueBytesMax)
+            message, by: view, isAsynchronous: isAsynchronous, isDeferrable: isDeferrable,
+            queueBytesMax: queueBytesMax)
     }
 
     /// Sends to the control plane of `node`; nothing when the connection is down.
@@ -200,6 +202,8 @@ final class PeerTable {
 
     /// Writes what this pass has queued, a frame a connection.
     func flush(_ header: PeerFrameHeader) {
+        // A switch to TLS needs all requests to have left.
+        if hasTicked { releaseDeferred() }
         dirty.flush(header)
         guard hasTicked else { return }
         hasTicked = false
@@ -207,6 +211,9 @@ final class PeerTable {
         for link in controlLinks { link?.continueSwitch() }
     }
 
+    var hasDeferred: Bool { dirty.hasDeferred }
+    /// Lets the deferred messages leave at the end of this pass.
+    func releaseDeferred() { dirty.releaseDeferred() }
     func secondPassed() {
         for link in links + controlLinks { link?.secondPassed() }
         for connection in accepted.values { connection.secondPassed() }
@@ -254,6 +261,8 @@ struct PeerQueue: Sendable {
 /// The connections that have something to write at the end of this pass.
 final class DirtyPeers {
     private var links: [PeerOutput] = []
+    /// Those whose open frames hold only messages that may wait.
+    private var deferred: [PeerOutput] = []
     /// What all of the loop's connections have sent.
     fileprivate(set) var frameCount: UInt64 = 0
     fileprivate(set) var messageCount: UInt64 = 0
@@ -266,11 +275,15 @@ final class DirtyPeers {
         swap(&all, &links)
     }
 
+    var hasDeferred: Bool { !deferred.isEmpty }
+    func addDeferred(_ output: PeerOutput) { deferred.append(output) }
+    func releaseDeferred() { for output in deferred { output.markDirty() } }
     func flush(_ header: PeerFrameHeader) {
         guard !links.isEmpty else { return }
         var due: [PeerOutput] = []
         swap(&due, &links)
         for output in due { output.flush(header) }
+        if hasDeferred { deferred.removeAll { !$0.isDeferred } }
         guard links.isEmpty else { return }
         due.removeAll(keepingCapacity: true)
         swap(&due, &links)
@@ -281,6 +294,8 @@ final class DirtyPeers {
 final class PeerOutput {
     /// A frame is closed at this size and the next begun, so that a receiver can start on it.
     private static let frameSizeMax = 1 << 20
+    /// A larger frame costs more to process than to send on its own.
+    private static let deferredSizeMax = 16 << 10
     /// Answers that wait for a peer: past this nothing more is read from it. Four of the largest
     /// values.
     static let answerBytesMax = 64 << 20
@@ -291,6 +306,7 @@ final class PeerOutput {
     private var full: [PeerFrameWriter] = []
     private var fullBytes = 0
     private var isDirty = false
+    fileprivate private(set) var isDeferred = false
     private let dirty: DirtyPeers
     /// Frames that wait for `release`; nil while they are written at once.
     private var held: [[UInt8]]?
@@ -348,8 +364,10 @@ final class PeerOutput {
         held?.append(frame)
     }
 
-    func append(_ message: PeerMessage, by view: PlacementView? = nil, isAsynchronous: Bool = false)
-    {
+    func append(
+        _ message: PeerMessage, by view: PlacementView? = nil, isAsynchronous: Bool = false,
+        isDeferrable: Bool = false
+    ) {
         dirty.messageCount += 1
         if channel?.setAside(message, by: view, isAsynchronous: isAsynchronous) == true {
             return markDirty()
@@ -360,18 +378,20 @@ final class PeerOutput {
             writer = PeerFrameWriter()
         }
         openBytes = writer.append(message, by: view)
-        markDirty()
+        guard isDeferrable, fullBytes + openBytes <= Self.deferredSizeMax else {
+            return markDirty()
+        }
+        if !isDirty, !exchange(&isDeferred, with: true) { dirty.addDeferred(self) }
     }
-
     @inline(__always)
-    private func markDirty() {
+    fileprivate func markDirty() {
         guard !isDirty else { return }
         isDirty = true
         dirty.add(self)
     }
 
     func flush(_ header: PeerFrameHeader) {
-        isDirty = false
+        (isDirty, isDeferred) = (false, false)
         guard let stream else { return clear() }
         if fullBytes > 0 {
             for index in full.indices { write(full[index].take(header: header), to: stream) }

@@ -206,6 +206,44 @@ extension InjectedBug {
                 test: "AcceptorTests")
         case .acceptsWithoutBase:
             Row("a replica accepts a patch whose base it lacks", test: "AcceptorTests")
+        case .locksAfterDrop:
+            Row(
+                "a replica grants the lock of a round that began before it dropped an intent",
+                test: "AcceptorTests")
+        case .earlyRoundEndsDrop:
+            Row("a round from before a dropped intent counts as its repair", test: "AcceptorTests")
+        case .adoptsWithoutBase:
+            Row("a coordinator adopts a patch whose base it lacks", test: "AcceptorTests")
+        case .purgeForgetsVersion:
+            Row(
+                "a purge does not raise the floor to the tombstone's version", test: "AcceptorTests"
+            )
+        case .learnsFromMinority:
+            Row(
+                "a round merges its own intent although no majority has shown it",
+                test: "BallotTests")
+        case .retryOvertakesWrite:
+            Row("a retry runs after a later write of its connection", test: "BallotTests")
+        case .takesEarlierAttemptsReply:
+            Row(
+                "a client gets the first attempt's reply although a retry was sent",
+                test: "BallotTests")
+        case .purgesDoubtfulKeys:
+            Row("a purge does not wait for a proposal in doubt", test: "BallotTests")
+        case .movesPastIntents:
+            Row("a move does not wait for the intents of earlier stages", test: "BallotTests")
+        case .commitsWithoutVersion:
+            Row("a transaction's write closes no intent", test: "BallotTests")
+        case .majorityOfOneSet:
+            Row(
+                "a majority of one set of a moving partition's replicas suffices",
+                test: "VotesTests")
+        case .commitsAfterAbort:
+            Row("a commit record is stored beside an abort record", test: "DirectPrepareTests")
+        case .preparesPastExpiry:
+            Row(
+                "a direct attempt commits after a key that it has seen has expired",
+                test: "DirectPrepareTests")
         case .purgesReceipts:
             Row("a purge removes a receipt that a retry needs", test: "BallotTests")
         case .showsUnrecordedExpiry:

@@ -33,7 +33,7 @@ final class EffectOrderChecker: Checker {
         init(_ effect: ShardEffect) {
             switch effect {
             case .reply(let number, _, _): self = .reply(number)
-            case .send(let node, let message, _, _): self = .send(node, message.requestID)
+            case .send(let node, let message, _, _, _): self = .send(node, message.requestID)
             case .answer(let link, _, _): self = .answer(link.rawValue)
             default: self = .other
             }

@@ -57,7 +57,8 @@ final class RefusalChecker: Checker {
             + ([asked] + counts.map(asked.bounded)).flatMap { numbers in
                 ofPrimaries
                     ? [numbers.pr] + (isRead ? [] : [numbers.pw])
-                    : [numbers.r] + (isRead ? [] : [numbers.w, numbers.dw])
+                    : [numbers.r, max(numbers.r, numbers.pr)]
+                        + (isRead ? [] : [numbers.w, numbers.dw])
             }
     }
 }

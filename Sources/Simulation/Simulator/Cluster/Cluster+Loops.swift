@@ -134,7 +134,8 @@ extension Cluster {
         }
         plan(
             .synced(node: index, life: self[index].life, batches: batches),
-            inNs: random.durationNs(upToMs: profile.syncMs * self[index].diskSlowness))
+            inNs: random.durationNs(upToMs: profile.syncMs * self[index].diskSlowness) + self[index]
+                .syncDelayMs * 1_000_000)
     }
 
     func synced(_ index: Int, _ count: Int) {

@@ -49,6 +49,8 @@ final class Machine {
     var isDiskHeld = false
     /// How many times as long as others its disk takes.
     var diskSlowness = 1
+    /// What each fsync takes longer, while writes do not.
+    var syncDelayMs: UInt64 = 0
     /// How long each of its requests for a collection's cells is held back, in ms.
     var fetchDelayMs: UInt64 = 0
     /// How long each pass of its loops takes at least, in ms: others use the machine's processors.

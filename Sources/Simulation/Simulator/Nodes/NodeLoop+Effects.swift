@@ -81,12 +81,12 @@ extension NodeLoop {
     func leave(_ effect: ShardEffect) {
         switch effect {
         case .reply(let origin, let reply, _): deliver(reply, to: origin)
-        case .send(let node, .cellsWanted(let id, let key, let query), let view, _)
+        case .send(let node, .cellsWanted(let id, let key, let query), let view, _, _)
         where cluster[index].fetchDelayMs > 0:
             later(inNs: cluster[index].fetchDelayMs * 1_000_000) {
                 $0.send(.cellsWanted(id: id, key: key, query: query), to: node, by: view)
             }
-        case .send(let node, let message, let view, _):
+        case .send(let node, let message, let view, _, _):
             if case .handoff(let id, let entries) = message, MaintenanceStatus.isRepair(handoff: id)
             {
                 for entry in entries {

@@ -209,7 +209,7 @@ struct HealingCluster {
             let records = keys.sorted { $0.lexicographicallyPrecedes($1) }
                 .map { Record(key: $0, value: disks[index][$0] ?? []) }
             events.append(.scanned(token, .chunk(records, next: nil)))
-        case .send(let node, let message, let view, _):
+        case .send(let node, let message, let view, _, _):
             send(message, to: node, by: view, from: index)
         case .answer(let link, let message, _):
             send(message, to: NodeNumber(rawValue: UInt16(link.rawValue)), by: nil, from: index)

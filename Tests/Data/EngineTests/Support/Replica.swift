@@ -224,7 +224,7 @@ struct Replica {
     }
 
     private mutating func carryOut(_ effect: ShardEffect) {
-        if case .send(let node, let message, _, _) = effect { sent.append((node, message)) }
+        if case .send(let node, let message, _, _, _) = effect { sent.append((node, message)) }
         switch effect {
         case .read(let keys, let token, _, _) where token.family == .objects:
             if let name = keys.first, let key = (try? RecordKey.parseHead(name)) ?? nil {
@@ -234,9 +234,9 @@ struct Replica {
         case .reply(let client, let reply, _):
             replies.append(reply)
             repliesByClient[client >> 32, default: []].append(reply)
-        case .send(_, .check(let id, _, _, _, _), _, _): checks.append(id)
-        case .send(_, .epochWanted(let id), _, _): epochQuestions.append(id)
-        case .send(let node, .handoff(let id, let entries), _, _):
+        case .send(_, .check(let id, _, _, _, _), _, _, _): checks.append(id)
+        case .send(_, .epochWanted(let id), _, _, _): epochQuestions.append(id)
+        case .send(let node, .handoff(let id, let entries), _, _, _):
             handoffs.append((to: node, id: id, entries: entries))
         case .write(.put(.hints, let key, let value)): hints[key] = value
         case .read(let keys, let token, _, _): hintLoads.append((Array(keys), token))

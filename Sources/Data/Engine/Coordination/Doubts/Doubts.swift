@@ -2,6 +2,7 @@ internal import MartletCausality
 internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
@@ -95,7 +96,8 @@ struct Doubts: Sendable {
                 && context.usesMajorities(context.routing.replicas(of: request.key))
     }
     func hasProposal(in positions: ClosedRange<Position>) -> Bool {
-        proposed.keys.contains { positions.contains($0.position) }
+        if injected(.purgesDoubtfulKeys) { return false }
+        return proposed.keys.contains { positions.contains($0.position) }
     }
 
     mutating func add(_ doubt: Doubt) {

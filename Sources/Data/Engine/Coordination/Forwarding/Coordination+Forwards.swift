@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletPeerProtocol
 internal import MartletRESP
 internal import MartletRecords
@@ -14,6 +15,11 @@ extension Coordination {
         _ id: UInt64, _ reply: [UInt8], from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
+        if injected(.takesEarlierAttemptsReply), !forwarding.requests.holds(id),
+            let doubt = doubts.numbers.first
+        {
+            return noteVerdict(.array([Reply(betweenNodes: reply)]), on: doubt, &store, &context)
+        }
         guard
             let lane = forwarding.finishForward(id, reply, from: node, &queues, &replies, &context)
         else { return }

@@ -196,7 +196,8 @@ extension StoreWaiters {
         of key: ObjectKey, chosenAt ballot: Ballot, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        guard store.acceptor.contains(key) else { return }
+        // The proposal may be waiting for the load.
+        guard store.acceptor.contains(key) || store.loads.contains(key) else { return }
         if let handle = store.peek(key) {
             return store.mergeIntent(chosenAt: ballot, handle, &context)
         }

@@ -9,6 +9,8 @@ extension LockService {
     private static let pauseNsPerLock: UInt64 = 20_000
     /// How long a round waits behind one transaction before it releases its other locks.
     private static let claimWaitNs: UInt64 = 250_000_000
+    /// How long a slow peer keeps a lock that another round waits for.
+    private static let slowHoldNs: UInt64 = 400_000_000
 
     mutating func expireLeases(_ context: inout ShardContext) {
         for (key, lock) in keyLocks.expired(nowNs: context.now.monotonicNs) {
@@ -109,7 +111,10 @@ extension LockService {
                 $0 != own
             }
             for node in owners { stalledPeers.probe(node, about: key, &context) }
-            guard owners.contains(where: stalledPeers.contains) else { continue }
+            let isTooSlow =
+                nowNs >= holder.sinceNs + Self.slowHoldNs && owners.contains { context.isSlow($0) }
+                && context.quickMajority(of: context.routing.replicas(of: key)) != nil
+            guard isTooSlow || owners.contains(where: stalledPeers.contains) else { continue }
             context.counters.lockTimeouts += 1
             revoke(holder, on: key, &context)
         }

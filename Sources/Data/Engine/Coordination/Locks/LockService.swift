@@ -119,9 +119,9 @@ struct LockService: Sendable {
     private mutating func admits(
         _ lock: KeyLocks.Lock, sinceNs: UInt64, on key: ObjectKey, _ now: Now
     ) -> Bool {
-        if keyLocks.admits(lock, on: key), !intents.wasDropped(on: key, sinceNs: sinceNs) {
-            return true
-        }
+        var isBehind = intents.wasDropped(on: key, sinceNs: sinceNs)
+        if injected(.locksAfterDrop) { isBehind = false }
+        if keyLocks.admits(lock, on: key), !isBehind { return true }
         keyLocks.trimLeases(on: key, ofAll: true, now)
         return false
     }
@@ -153,10 +153,9 @@ struct LockService: Sendable {
             // It must not overtake the writes that were made under the lock.
             context.send(
                 .unlock(id, PeerKey(key)), to: replicas.nodes[place], about: replicas,
-                after: context.batches.holdForStores)
+                after: context.batches.holdForStores, isDeferrable: round.isDirect)
         }
     }
-
     /// Releases a lock, or withdraws a request for one.
     mutating func unlock(_ key: ObjectKey, of owner: KeyLocks.Owner, _ context: inout ShardContext)
     {
@@ -258,7 +257,7 @@ struct LockService: Sendable {
         branch.round.places.subtracting(replicas.ownPlace).each {
             context.send(
                 message, to: replicas.nodes[$0], about: replicas,
-                after: context.batches.holdForStores)
+                after: context.batches.holdForStores, isDeferrable: branch.round.isDirect)
         }
     }
 }

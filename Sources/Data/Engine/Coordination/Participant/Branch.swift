@@ -1,5 +1,6 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRESP
@@ -59,6 +60,7 @@ struct Branch: InFlight {
 
     /// Gives its writes their version, which closes every intent that its locks have not shown.
     mutating func stamp(_ context: borrowing ShardContext) {
+        if injected(.commitsWithoutVersion) { return }
         guard hasWrites, !round.ballot.isZero else { return }
         let scope = context.scope(of: key)
         staged.stamp(

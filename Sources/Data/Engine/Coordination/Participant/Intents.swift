@@ -253,7 +253,9 @@ struct Intents: Sendable {
 
     /// This replica has merged the copies of a majority, in a round that began at this time.
     mutating func noteRepaired(_ key: ObjectKey, sinceNs: UInt64) {
-        if !wasDropped(on: key, sinceNs: sinceNs), let index = droppedNs.index(of: key) {
+        var isTooEarly = wasDropped(on: key, sinceNs: sinceNs)
+        if injected(.earlyRoundEndsDrop) { isTooEarly = false }
+        if !isTooEarly, let index = droppedNs.index(of: key) {
             droppedNs.remove(at: index)
         }
     }

@@ -67,7 +67,10 @@ extension Participant {
             ? branch.map { preparations.places(storing: $0) } : nil
         let write = StoredWrite(
             record: record, reply: reply, needs: needs, size: size, unreached: unreached,
-            isChosen: isChosen, lockRound: stored == nil ? 0 : branch?.round.id ?? 0)
+            isChosen: isChosen,
+            isDeferrable: branch?.round.isDirect == true
+                && branch?.isAcknowledgedByIntents(request) == true,
+            lockRound: stored == nil ? 0 : branch?.round.id ?? 0)
         writes.send(write, for: command, handle, replicas, &replies, &store, &context)
         guard let branch else { return }
         let isCurrent = branch.round.replicas === replicas

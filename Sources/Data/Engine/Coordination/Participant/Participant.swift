@@ -55,6 +55,9 @@ struct Participant: Sendable {
         _ context: inout ShardContext
     ) {
         guard let claim = command.request.claim else { fatalError("the command claims nothing") }
+        invariant(
+            !isDirect || store.removalOfExpired(handle, &context) == nil,
+            "rule 9: a branch would show an expiry that is not recorded")
         // No read round has an ID of this kind.
         let (key, id) = (command.request.key, FlightKind.intent.unusedID(command.sequence))
         locks.grantAtOnce(claim, on: key, to: .init(round: id, link: nil), nil, &context)
@@ -185,6 +188,9 @@ struct Participant: Sendable {
             var result = StepResult.Prepare(
                 StepResult.Prepare(success: reply).writes, isReplicated: true)
             result.isQuorum = branch.isAcknowledgedByIntents(request)
+            if step.direct != .none {
+                result.expiryMs = branch.staged.base.nextExpiryMs(after: branch.nowMs)
+            }
             preparations.send(&branch, then: result.reply, to: request, &replies, &store, &context)
             return nil
         }
@@ -266,7 +272,7 @@ extension Branch {
 
     /// Whether its intents and the decision are all that the write's quorum asks for. Every command
     /// on the key then waits for them.
-    fileprivate func isAcknowledgedByIntents(_ request: Request) -> Bool {
+    func isAcknowledgedByIntents(_ request: Request) -> Bool {
         let replicas = round.replicas
         let bounded = request.consistency.bounded(by: replicas.primaries)
         return !round.ballot.isZero && replicas.holders == replicas.primaries

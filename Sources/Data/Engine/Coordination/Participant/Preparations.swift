@@ -182,17 +182,21 @@ struct Preparations: Sendable {
                 continue
             }
             // A locking round waits for its turn, whereas a direct prepare is refused.
-            round.votes.awaited.subtracting(replicas.ownPlace).each { place in
-                guard round.isDirect else { return }
-                stalledPeers.probe(replicas.nodes[place], about: preparation.key, &context)
-                if round.state == .prepared || stalledPeers.contains(replicas.nodes[place]) {
+            guard round.isDirect else { continue }
+            let quick = context.quickMajority(of: replicas)
+            round.votes.awaited.each { place in
+                let node = replicas.nodes[place]
+                if place != replicas.own {
+                    stalledPeers.probe(node, about: preparation.key, &context)
+                }
+                let isFutile = quick?.intersection(round.votes.awaited).isEmpty == true
+                if round.state == .prepared || stalledPeers.contains(node) || isFutile {
                     apply(.failed(at: place, nil), to: id, &replies, &context)
                 }
             }
         }
     }
 }
-
 extension Branch {
     fileprivate func message(
         id number: UInt64, wantsDurability: Bool, timeoutMs: UInt32, _ context: inout ShardContext

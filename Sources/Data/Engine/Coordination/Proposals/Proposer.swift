@@ -213,6 +213,9 @@ struct Proposer: Sendable {
         _ context: inout ShardContext
     ) -> Ending {
         let (round, refusal) = (writes.withdraw(proposal.id), proposal.round.votes.refusal)
+        invariant(
+            !proposal.round.votes.isStored && proposal.round.votes.doubted.isEmpty,
+            "rule 8: a proposal that a replica may have counts as not done")
         context.counters.proposalsRefused += 1
         if context.settings.reportsProposals, proposal.writeCount > 0 {
             reports.append(.withdrawn(proposal.key))
@@ -333,9 +336,6 @@ struct Proposer: Sendable {
     }
 
     /// Releases the proposal's entry and dots.
-    ///
-    /// - Parameter isChosen: the replicas that have yet to respond then release their locks
-    ///   themselves.
     @inline(__always)
     private func end(
         _ proposal: borrowing Proposal, isChosen: Bool = false, mayBeMerged: Bool = false,
@@ -345,11 +345,10 @@ struct Proposer: Sendable {
         if injected(.reusesDoubtfulDots) { mayBeMerged = false }
         store.endStaging(proposal.staged, mayBeMerged: mayBeMerged)
         store.unpin(proposal.handle)
-        let (round, votes) = (proposal.round, proposal.round.votes)
-        let released = isChosen ? votes.accepted.union(votes.awaited) : votes.accepted
+        let round = proposal.round
         return Ending(
             key: proposal.key, round: round,
-            locked: round.places.subtracting(released).union(round.replicas.ownPlace),
+            locked: round.places.subtracting(round.votes.accepted).union(round.replicas.ownPlace),
             delaysQueue: proposal.staged.isAdopted && !isChosen)
     }
 
@@ -364,13 +363,22 @@ struct Proposer: Sendable {
         _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Ending? {
         guard let index = proposals.index(of: key) else { return nil }
-        let (votes, startedNs, hasBallot) = proposals.values[index].update {
-            ($0.round.votes, $0.startedNs, $0.terms != nil)
+        let (votes, startedNs, hasBallot, mayGiveWay) = proposals.values[index].update {
+            (
+                $0.round.votes, $0.startedNs, $0.terms != nil,
+                $0.terms != nil && !$0.first.request.isRecovery
+            )
         }
         let (replicas, own) = (votes.replicas, votes.replicas.ownPlace)
         if context.now.monotonicNs >= startedNs + StalledPeers.silenceNs {
             votes.awaited.subtracting(own).each {
                 stalledPeers.probe(replicas.nodes[$0], about: key, &context)
+            }
+            // If only slow replicas are left, its settlement locks the quick ones.
+            if mayGiveWay,
+                context.quickMajority(of: replicas)?.intersection(votes.awaited).isEmpty == true
+            {
+                return abandon(index, &writes, &replies, &store, &context)
             }
         }
         let responsive = context.routing.peers(in: replicas, asFitAs: .noSpace)

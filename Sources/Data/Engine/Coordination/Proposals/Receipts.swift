@@ -78,6 +78,7 @@ struct Receipts: Sendable, Equatable {
         guard ticket.number >= releasedBelow, ticket.issuedMs > forgottenMs else {
             return .forgotten
         }
+        if injected(.retryOvertakesWrite) { return .absent }
         let isOvertaken = origin?.entries.contains {
             $0.connection == ticket.connection && $0.number > ticket.number
         }

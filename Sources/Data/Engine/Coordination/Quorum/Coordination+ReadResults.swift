@@ -141,6 +141,9 @@ extension Coordination {
         if mayRun, result.round.hasLocks {
             draft = adoptIfOpen(&result, &store, &context)
             mayRun = result.round.state == .evaluating
+            // An intent that was open at the round's start may have been acknowledged before it.
+            var versions: Versions { store.withObject(result.handle) { $0.versions } }
+            if reading.shown.map({ $0.object.versions != versions }) == true { reading.shown = nil }
         }
         if mayRun, let removal = store.removalOfExpired(result.handle, &context),
             result.replicas.isHeldHere, result.replicas.isMajority(result.counted),
@@ -210,6 +213,11 @@ extension Coordination {
         var version: Ballot { store.version(of: handle, context) }
         if injected(.coordinatorSkipsPromise) { isPromised = ballot.isZero || ballot > version }
         guard isPromised else { return nil }
+        if let own = store.acceptor[key], context.batches.isReached(own.hold),
+            result.round.provesChosen(own.proposal.ballot)
+        {
+            store.mergeIntent(chosenAt: own.proposal.ballot, handle, &context)
+        }
         let open =
             ballot.isZero
             ? [] : store.openIntents(of: handle, besides: result.round.intent, &context)
@@ -219,7 +227,9 @@ extension Coordination {
         }
         var request = Request.settlement(of: key, context)
         request.classify(&context)
-        guard !isFull(for: request), store.holdsBase(of: intent.record, handle) else {
+        var holdsBase = store.holdsBase(of: intent.record, handle)
+        if injected(.adoptsWithoutBase) { holdsBase = true }
+        guard !isFull(for: request), holdsBase else {
             delayLanes(of: key, &context)
             return nil
         }

@@ -192,7 +192,9 @@ struct QuorumReads: Sendable {
         guard let read = rounds[id], !read.isDetached,
             let place = read.replicas.holderPlace(of: node)
         else { return nil }
-        if let intent = shown.intent { _ = rounds[existing: id].round.apply(.shown(intent)) }
+        if let intent = shown.intent {
+            _ = rounds[existing: id].round.apply(.shown(intent, by: place))
+        }
         if rounds[existing: id].round.apply(.raised(to: shown.raised, by: place)) == .restart {
             store.acceptor.promises.overtake(shown.raised, &context)
             return end(id, .restart(), &store, &context)
@@ -331,7 +333,9 @@ struct QuorumReads: Sendable {
             if read.replicas.isHeldHere, read.replicas.primaryPlace(of: node) == nil {
                 store.dropPurged(of: &delta, handle: read.handle, context)
             }
+            let backed = store.backedVersion(of: read.handle, context)
             if store.merge(delta, into: read.handle, .fetched, &context) == nil {
+                store.keepBacked(read.handle, above: backed)
                 theirs = fingerprint
             }
         }

@@ -105,12 +105,15 @@ struct QuorumWrites: Sendable {
             round.whole = store.snapshotForHint(handle, context)
         }
         round.describe(write.needs, size: write.size, command.request, &context)
-        replicate(round, of: handle, write.unreached, &replies, &store, &context)
+        replicate(
+            round, of: handle, write.unreached, isDeferrable: write.isDeferrable, &replies, &store,
+            &context)
     }
 
     /// - Parameter handle: the entry that a command has just written; nil for a second round.
     mutating func replicate(
         _ round: consuming WriteRound, of handle: CacheHandle?, _ unreached: PlaceSet,
+        isDeferrable: Bool = false,
         _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (replicas, key, record) = (round.replicas, PeerKey(round.key), round.record)
@@ -138,7 +141,9 @@ struct QuorumWrites: Sendable {
                 patienceMs: timeoutMs,
                 wantsUncovered: wantsReports && place < replicas.primaries,
                 usesReserve: usesReserve, isChosen: isChosen)
-            context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
+            context.send(
+                message, to: replicas.nodes[place], about: replicas, after: hold,
+                isDeferrable: isDeferrable)
         }
         if replicas.remote != nil { sendToRegions(id, after: hold, &replies, &store, &context) }
         let isHeld = replicas.isHeldHere
@@ -253,23 +258,27 @@ struct QuorumWrites: Sendable {
     ) {
         let (votes, replicas) = (chosen.votes, chosen.replicas)
         let peers = votes.accepted.union(votes.awaited).subtracting(replicas.ownPlace)
-        let requirement = withProposed(id) { round in
-            (round.isProposed, round.lockRound) = (false, chosen.id)
+        let hasBallot = !chosen.ballot.isZero
+        let (requirement, key) = withProposed(id) { round in
+            (round.isProposed, round.isChosen, round.hasNotices) = (false, hasBallot, hasBallot)
             if ObjectPatch.isPatch(round.record) {
                 round.whole = store.snapshotForHint(handle, context)
             }
-            if !chosen.ballot.isZero {
-                (round.isChosen, round.chosen) = (true, (chosen.ballot, peers))
-            }
-            return round.quorum.requirement
+            return (round.quorum.requirement, round.key)
         }
         let unreached = context.routing.unreachedPlaces(of: replicas)
         // A read that overlaps such a quorum may be no majority, and then does not see intents.
         let readQuorum = replicas.primaries - max(requirement.w, requirement.pw, requirement.dw) + 1
-        if !chosen.ballot.isZero, 2 * readQuorum <= replicas.primaries {
+        if hasBallot, 2 * readQuorum <= replicas.primaries {
             var round = withdraw(id)
-            (round.chosen, round.lockRound) = (nil, 0)
+            round.hasNotices = false
             return replicate(round, of: nil, unreached, &replies, &store, &context)
+        }
+        // Also those that have yet to respond, which may only be waiting for their disks.
+        (hasBallot ? peers : PlaceSet()).each {
+            context.send(
+                .chosen(PeerKey(key), chosen.ballot), to: replicas.nodes[$0], about: replicas,
+                after: context.batches.holdForStores, isDeferrable: chosen.isDirect)
         }
         awaitOwnCopy(of: id, wantsDurability: requirement.dw > 0, &context)
         let rest = PlaceSet(first: replicas.holders).subtracting(peers.union(replicas.ownPlace))
@@ -450,9 +459,6 @@ struct QuorumWrites: Sendable {
         }
         // The proposal has been chosen without it.
         if refusal?.isContention == true || refusal == .fenced {
-            _ = rounds.update(id) { round in
-                if let place = round.place(of: node) { _ = round.chosen?.unnotified.remove(place) }
-            }
             return resend(id, to: node, &context)
         }
         // A move's companion that does not hold the key knows that nobody reads from it any more,
@@ -561,7 +567,7 @@ struct QuorumWrites: Sendable {
             commandCount -= round.commandCount
             if let handle = round.recipients.handle { endOverwrite(id, handle, &store, &context) }
             // It is chosen once this replica has stored it.
-            if round.chosen != nil, !change.isFlush, round.regionQuorum == nil,
+            if round.hasNotices, !change.isFlush, round.regionQuorum == nil,
                 !round.quorum.wantsDurability
             {
                 replies.acknowledge(

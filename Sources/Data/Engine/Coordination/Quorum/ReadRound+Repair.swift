@@ -1,4 +1,5 @@
 internal import MartletInjection
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletReplication
 
@@ -57,6 +58,7 @@ extension ReadRound {
     ) {
         guard let object = (object ?? merged)?.object else { fatalError("nothing has been merged") }
         let hold = Hold(batch: store.batch(of: handle), isDurable: false)
+        let isChosen = !object.versions.isEmpty && store.isBacked(handle, context)
         // The key would otherwise stay unreadable until space returns.
         let usesReserve =
             !context.fullPeers.isEmpty
@@ -65,7 +67,7 @@ extension ReadRound {
             let message = PeerMessage.write(
                 id: id, key: PeerKey(key), wantsDurability: false,
                 record: store.record(of: object, in: handle, for: fingerprint(at: place), context),
-                usesReserve: usesReserve)
+                usesReserve: usesReserve, isChosen: isChosen)
             context.send(message, to: replicas.nodes[place], about: replicas, after: hold)
         }
     }

@@ -13,6 +13,8 @@ struct StoredWrite {
     var isOverwrite = false
     /// See `WriteRound`.
     var isChosen = false
+    /// Whether nobody is likely to wait for the replicas to merge it.
+    var isDeferrable = false
     /// The round whose locks the replicas release as they merge it; 0 for none.
     var lockRound: UInt64 = 0
 }

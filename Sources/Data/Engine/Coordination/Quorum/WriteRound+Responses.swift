@@ -20,17 +20,12 @@ extension WriteRound {
         return (outcome, isHeld, quorum.isSettled)
     }
 
-    /// Counts the node. If it has accepted the chosen proposal, it gets its notice.
+    /// Counts the node.
     @inline(__always)
     mutating func noteStored(
         by node: NodeNumber, isDurable: Bool, report: Report?, _ context: inout ShardContext
     ) -> WriteQuorum.Effect {
         guard let place = place(of: node) else { return .none }
-        if chosen?.unnotified.remove(place) == true, let ballot = chosen?.ballot {
-            context.send(
-                .chosen(PeerKey(key), ballot), to: node, about: replicas,
-                after: context.batches.holdForStores)
-        }
         if quorum.isPending(place) {
             if place >= replicas.holders {
                 let size = max(quorum.requirement.w, quorum.requirement.dw)

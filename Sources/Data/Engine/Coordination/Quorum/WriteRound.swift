@@ -83,10 +83,11 @@ struct WriteRound: InFlight {
     var isProposed = false
     /// Whether a majority has stored it as an intent, under a ballot.
     var isChosen = false
-    /// The round whose locks its proposal releases; 0 for none.
+
+    /// The round whose locks the replicas release as they merge it; 0 for none.
     var lockRound: UInt64 = 0
-    /// The ballot at which it was chosen, and the places that get a notice once they accept it.
-    var chosen: (ballot: Ballot, unnotified: PlaceSet)?
+    /// Whether its acceptors have got notices in place of the write, since their intents are its quorum.
+    var hasNotices = false
     /// See `ReplicaStore.snapshotForHint`.
     var whole: ObjectSnapshot?
     /// See `WriteNeeds` and `WriteOutlook`.

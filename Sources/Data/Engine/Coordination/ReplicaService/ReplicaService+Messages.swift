@@ -179,7 +179,7 @@ extension ReplicaService {
 
     /// Grants the locks that are due. None is while an unlocked `SET` of this node is in flight: it
     /// may still have to supersede what it did not know. Nor while a write is prepared or proposed:
-    /// the copy that a grant shows would lack it. Nor before the notice of an intent is overdue.
+    /// the copy that a grant shows would lack it. Nor while an intent delays them.
     mutating func grantLocks(
         on key: ObjectKey, _ locks: inout LockService, _ waiters: inout StoreWaiters,
         _ store: inout ReplicaStore,
@@ -190,7 +190,7 @@ extension ReplicaService {
         var isOverwriting = store.peek(key).map { store.isWatched($0) } ?? false
         if injected(.locksBesideOverwrites) { isOverwriting = false }
         guard !isOverwriting, !store.blocksProposals(key), !locks.intents.isPrepared(key),
-            !store.acceptor.awaitsNotice(key)
+            !store.acceptor.delaysGrants(on: key, context)
         else { return }
         for lock in locks.keyLocks.grant(on: key, context.now) {
             let id = lock.owner.round

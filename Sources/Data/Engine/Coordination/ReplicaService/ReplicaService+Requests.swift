@@ -96,14 +96,14 @@ extension ReplicaService {
             && locks.intents.contains(write.record, on: store.withEntry(handle) { $0.key })
         // An intent that counts towards a majority has reserved the space of its write.
         if context.space.isLow, isPrepared { write.usesReserve = true }
-        let isBacked = write.isChosen && store.isBacked(handle, context)
+        let backed = write.isChosen ? store.backedVersion(of: handle, context) : nil
         let refusals = context.counters.refusals
         guard !take(write, handle: handle, &store, &context) else {
             let isMerged = context.counters.refusals == refusals
             if !isMerged, ObjectPatch.isPatch(write.record) {
                 noteMissed(write, handle, &store, context)
             }
-            if isMerged, isBacked { store.markBacked(handle) }
+            if isMerged { store.keepBacked(handle, above: backed) }
             if isMerged, isPrepared {
                 locks.noteWrite(write.record, on: store.withEntry(handle) { $0.key }, &context)
             }

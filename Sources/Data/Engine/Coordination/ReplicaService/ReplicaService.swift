@@ -137,6 +137,10 @@ struct ReplicaService: Sendable {
             let promised = store.promise(atLeast: check.ballot, for: handle, &context)
             if promised != check.ballot { raised = promised }
             hold = store.acceptor.promises.covering(hold, context)
+            // The round may count it as an acceptance.
+            if intent != nil, let own = store.acceptor[store.withEntry(handle) { $0.key }] {
+                hold = context.batches.hold(hold, and: own.hold)
+            }
         }
         var answer = copy.map { PeerMessage.differs(id: id, record: $0) } ?? .same(id: id)
         if intent != nil || !raised.isZero {

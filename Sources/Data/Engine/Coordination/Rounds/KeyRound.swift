@@ -41,7 +41,7 @@ struct KeyRound: Sendable {
         case granted(by: Int)
         /// A replica has promised this ballot, which may be higher than it was asked for.
         case raised(to: Ballot, by: Int)
-        case shown(AcceptedProposal)
+        case shown(AcceptedProposal, by: Int)
         /// The coordinator has merged the copies and promised last. These intents are still open.
         case promised(open: [AcceptedProposal])
         /// See `Votes`.
@@ -82,8 +82,9 @@ struct KeyRound: Sendable {
     private(set) var plan = LockPlan()
     /// What its grants promise. Zero without ballots, and until a peer is asked.
     private(set) var ballot = Ballot.zero
-    /// The highest that a replica has shown.
+    /// The highest that a replica has shown, and the places that have it.
     private(set) var intent: AcceptedProposal?
+    private var acceptors = PlaceSet()
     private(set) var votes: Votes
     /// Whether it has skipped locking, so that a replica has to check its base.
     private(set) var isDirect = false
@@ -130,6 +131,12 @@ struct KeyRound: Sendable {
         plan.needsBallot && ballot.isZero && places != replicas.ownPlace
     }
 
+    /// Rule 3: whether the coordinator's own intent is chosen, since enough grants have shown it too.
+    func provesChosen(_ own: Ballot) -> Bool {
+        if injected(.learnsFromMinority) { return true }
+        return own == intent?.ballot && replicas.holders == replicas.primaries
+            && replicas.isMajority(acceptors.union(replicas.ownPlace))
+    }
     @inline(__always)
     mutating func apply(_ event: Event) -> Effect {
         switch event {
@@ -143,8 +150,10 @@ struct KeyRound: Sendable {
             guard !deferred.contains(place), ungranted.remove(place) else { return .none }
             return ungranted.isEmpty ? .merge : nextLocks()
         case .raised(let raised, let place): return raise(to: raised, at: place)
-        case .shown(let shown):
-            if plan.needsBallot, shown.ballot > intent?.ballot ?? .zero { intent = shown }
+        case .shown(let shown, let place):
+            guard plan.needsBallot, shown.ballot >= intent?.ballot ?? .zero else { break }
+            if shown.ballot != intent?.ballot { (intent, acceptors) = (shown, PlaceSet()) }
+            acceptors.insert(place)
         case .promised(let open): return begin(beside: open)
         case .drafted(let needsLock, let storesOwn):
             invariant(state == .evaluating || state == .adopting, "a round proposes out of turn")

@@ -61,7 +61,10 @@ extension LockPlan {
         let request = command.request
         self.init(places: replicas.ownPlace)
         mode = LockMode(sinceNs: max(1, context.now.monotonicNs), claim: request.claim)
-        isInOrder = mode.claim == nil || command.lock.locksInOrder
+        // Rounds that skip a slow replica begin at another.
+        isInOrder =
+            mode.claim == nil || command.lock.locksInOrder || context.hasSlowDisk
+            || !context.slowPlaces(of: replicas).isEmpty
         let isOrdered = request.locksMajority(of: replicas, context)
         var wantsMajority = isOrdered || context.usesMajorities(replicas)
         if injected(.locksAvailableKeysAlone) { wantsMajority = isOrdered }
@@ -76,9 +79,9 @@ extension LockPlan {
         {
             // A transaction then survives the loss of one lock, and every coordinator knows of it.
             // And a replica that has refused a read may go on refusing until it is asked for its
-            // lock.
+            // lock. With a slow disk here, the others choose the proposal alone.
             locksAll =
-                mode.claim != nil || request.operation.mayBeRedundant
+                mode.claim != nil || context.hasSlowDisk || request.operation.mayBeRedundant
                 || command.lock.wasRefused && request.readQuorum(beyondMajorityOf: replicas) != nil
             let responsive = context.routing.peers(in: replicas, asFitAs: .noSpace).subtracting(
                 context.slowPlaces(of: replicas))

@@ -328,6 +328,12 @@ extension Coordination {
             runAlone(command, on: handle, replicas, &store, &context)
             return .done
         }
+        invariant(
+            store.acceptor.isEmpty || injected(.readsPassIntents) || command.needsLock(replicas)
+                || !command.request.readsMajority(of: replicas)
+                || !command.request.operation.readsReplicas
+                || store.acceptor[command.request.key]?.isOverdue != false,
+            "rule 7: a read passes its coordinator's intent")
         if !stalledPeers.isEmpty, command.awaitsStalledReplica(of: replicas, context) {
             return .wait(.retry)
         }

@@ -32,6 +32,8 @@ struct Acceptor: Sendable {
         /// Of the topology at its arrival; 0 after a restart.
         fileprivate let epoch: UInt64
         fileprivate let acceptedNs: UInt64
+        /// From when on the acceptance counts.
+        var hold = Hold.none
         /// When an earlier run has accepted it, in ms since 1970; nil if this one has.
         var restoredFromMs: UInt64?
         /// When its notice is overdue, and after that, when it is next to be finished.
@@ -55,11 +57,14 @@ struct Acceptor: Sendable {
     private static let finishNs: UInt64 = 900_000_000
     private static let finishedAtOnceMax = 256
     private static let countMax = 1 << 18
+    private static let shownSizeMax = 4096
 
     var promises = Promises()
-    /// The keys whose intents have closed or become overdue.
+    /// The keys whose intents have closed, become overdue, or may be stored by now.
     var settled = Outbox<ObjectKey>()
     private var intents = KeyTable<Intent>()
+    /// The keys whose grants wait until their intents are stored.
+    private var unstored = KeyTable<Void>()
     private var bytes = 0
 
     @inline(__always) var isEmpty: Bool { intents.isEmpty }
@@ -69,6 +74,7 @@ struct Acceptor: Sendable {
     /// Moves wait for intents, but not for ever: the majority that they lack may need one first.
     func oldestEpoch(_ context: ShardContext) -> UInt64 {
         var (context, oldest) = (context, context.routing.epoch)
+        if injected(.movesPastIntents) { return oldest }
         for index in intents.keys.indices where intents.values[index].epoch < oldest {
             let replicas = context.routing.replicas(of: intents.keys[index])
             guard !replicas.isUnverified, context.hasMajority(replicas) else { continue }
@@ -88,10 +94,25 @@ struct Acceptor: Sendable {
         isEmpty ? nil : intents.index(of: key).map { intents.values[$0] }
     }
 
-    /// Whether the key has an intent whose notice is still expected.
+    /// Whether the key's locks wait, in which case `settled` names it later.
+    ///
+    /// A grant shows the intent, and so has to wait until that is stored. It also waits for the notice if showing the record, or adopting it, would cost more.
+    mutating func delaysGrants(on key: ObjectKey, _ context: borrowing ShardContext) -> Bool {
+        guard let intent = self[key] else { return false }
+        if !intent.isOverdue,
+            intent.proposal.record.count > Self.shownSizeMax || context.isGlobal(key)
+        {
+            return true
+        }
+        guard !context.batches.isReached(intent.hold) else { return false }
+        if !unstored.contains(key) { unstored.insert((), for: key) }
+        return true
+    }
+    /// More batches are written or durable.
     @inline(__always)
-    func awaitsNotice(_ key: ObjectKey) -> Bool {
-        !isEmpty && intents.index(of: key).map { !intents.values[$0].isOverdue } == true
+    mutating func noteStored(_ context: inout ShardContext) {
+        guard !unstored.isEmpty else { return }
+        for key in exchange(&unstored, with: KeyTable()).keys { settled.post(key, &context) }
     }
 
     /// Whether a key at these positions has an intent from `startedNs` or earlier.
@@ -145,6 +166,8 @@ struct Acceptor: Sendable {
             Intent(
                 proposal: proposal, proposer: proposer, contents: contents,
                 epoch: context.routing.epoch, acceptedNs: context.now.monotonicNs,
+                hold: Hold(
+                    batch: context.batches.open, isDurable: context.settings.acknowledgesDurable),
                 dueNs: context.now.monotonicNs + waitNs), for: key)
     }
 

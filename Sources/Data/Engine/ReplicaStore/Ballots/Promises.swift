@@ -25,14 +25,14 @@ struct Promises: Sendable {
     private var slots: [Slot] = []
     private var floor = Ballot.zero
     private var counter: UInt64 = 0
-    private var ceiling: UInt64 = 0
-    /// The batch that has stored the ceiling.
-    private var ceilingBatch: UInt64 = 0
+    /// The last two ceilings, each with the batch that has stored it.
+    private var ceiling: (counter: UInt64, batch: UInt64) = (0, 0)
+    private var previous: (counter: UInt64, batch: UInt64) = (0, 0)
 
     /// - Parameter stored: the ceiling of earlier runs.
     mutating func restore(ceiling stored: UInt64) {
         if injected(.forgetsPromises) { return }
-        (counter, ceiling) = (max(counter, stored), max(ceiling, stored))
+        (counter, ceiling.counter) = (max(counter, stored), max(ceiling.counter, stored))
         forgetAll()
     }
 
@@ -65,7 +65,14 @@ struct Promises: Sendable {
     @inline(__always)
     mutating func observe(_ ballot: Ballot, _ context: inout ShardContext) {
         counter = max(counter, ballot.counter)
-        if counter > ceiling { raiseCeiling(&context) }
+        if counter > ceiling.counter { raiseCeiling(&context) }
+    }
+    /// Stores the next ceiling early, so that no round waits for it.
+    mutating func tick(_ context: inout ShardContext) {
+        guard counter + Self.span / 2 > ceiling.counter, context.routing.usesBallots,
+            !context.space.isLow
+        else { return }
+        raiseCeiling(&context)
     }
 
     /// A round was raised to this ballot too late, and starts again. Each round in the key's queue
@@ -75,6 +82,7 @@ struct Promises: Sendable {
     }
     /// A record with this version is being deleted.
     mutating func forget(version: Ballot, _ context: inout ShardContext) {
+        if injected(.purgeForgetsVersion) { return }
         observe(version, &context)
         floor = max(floor, version)
     }
@@ -87,15 +95,17 @@ struct Promises: Sendable {
     /// Extends the hold of a message that relies on a promise, until a restart would keep that.
     @inline(__always)
     func covering(_ hold: Hold, _ context: borrowing ShardContext) -> Hold {
-        let own = Hold(batch: ceilingBatch, isDurable: context.settings.acknowledgesDurable)
-        guard !context.batches.isReached(own) else { return hold }
-        return Hold(batch: max(hold.batch, own.batch), isDurable: hold.isDurable || own.isDurable)
+        let own = Hold(
+            batch: counter <= previous.counter ? previous.batch : ceiling.batch,
+            isDurable: context.settings.acknowledgesDurable)
+        return context.batches.hold(hold, and: own)
     }
 
     @inline(never)
     private mutating func raiseCeiling(_ context: inout ShardContext) {
-        (ceiling, ceilingBatch) = (counter + Self.span, context.batches.open)
-        context.write(BallotRecords.storing(ceiling: ceiling, ofShard: context.settings.shard))
+        previous = exchange(&ceiling, with: (counter + Self.span, context.batches.open))
+        context.write(
+            BallotRecords.storing(ceiling: ceiling.counter, ofShard: context.settings.shard))
     }
 
     @inline(__always)

@@ -7,7 +7,8 @@ extension ReplicaSet {
     /// Whether the places include a majority of the primaries; during a move, of both sets.
     @inline(__always)
     func isMajority(_ places: PlaceSet) -> Bool {
-        2 * places.count(below: primaries) > primaries
+        if injected(.majorityOfOneSet) { return 2 * places.count(below: primaries) > primaries }
+        return 2 * places.count(below: primaries) > primaries
             && nextPrimaries.map { 2 * places.intersection($0).count > $0.count } != false
     }
 

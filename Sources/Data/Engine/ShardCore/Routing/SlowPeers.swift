@@ -14,7 +14,7 @@ struct SlowPeers: Sendable {
         var slowUntilNs: UInt64 = 0
     }
 
-    private static let slowNs: UInt64 = 80_000_000
+    fileprivate static let slowNs: UInt64 = 80_000_000
     /// How long one slow response counts, and how long a lost one does.
     private static let memoryNs: UInt64 = 3_000_000_000
 
@@ -57,15 +57,26 @@ struct SlowPeers: Sendable {
 }
 
 extension ShardContext {
-    /// The holders in this region that are slow.
+    /// Whether it is a peer in this region, and slow.
+    func isSlow(_ node: NodeNumber) -> Bool {
+        slowPeers.contains(node, now) && !routing.regions.isRemote(node)
+    }
     func slowPlaces(of replicas: ReplicaSet) -> PlaceSet {
         var places = PlaceSet()
-        for place in 0..<replicas.holders
-        where slowPeers.contains(replicas.nodes[place], now)
-            && !routing.regions.isRemote(replicas.nodes[place])
-        {
+        for place in 0..<replicas.holders where isSlow(replicas.nodes[place]) {
             places.insert(place)
         }
         return places
+    }
+    /// Whether this node's acceptances wait for slow fsyncs.
+    @inline(__always) var hasSlowDisk: Bool {
+        settings.acknowledgesDurable && disk.latencyNs >= SlowPeers.slowNs
+    }
+    /// The holders that serve and are not slow, if they are a majority. Nothing needs to wait for the others then.
+    func quickMajority(of replicas: ReplicaSet) -> PlaceSet? {
+        let peers = routing.peers(in: replicas, asFitAs: .serving).subtracting(
+            slowPlaces(of: replicas))
+        let places = hasSlowDisk ? peers : peers.union(replicas.ownPlace)
+        return replicas.isMajority(places) ? places : nil
     }
 }
