@@ -69,5 +69,5 @@ public enum InjectedBug: CaseIterable, Sendable {
         preparesPastExpiry
     case indexesMissMerges, indexesOutliveStreams, backfillsOverStores, queriesOneReplica
     case comparesOnlyMatches, keepsBestBeforeChecking, indexesIncrementsByValue, indexesLate
-    case replacesDocuments, buriesByRumour
+    case replacesDocuments, buriesByRumour, reordersPipelines
 }

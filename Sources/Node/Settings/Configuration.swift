@@ -72,6 +72,7 @@ public struct Configuration: Sendable, Equatable {
     // Replication.
     public internal(set) var n = 0
     public internal(set) var consistencyMode = ConsistencyMode.ordered
+    public internal(set) var pipelineOrder = PipelineOrder.connection
     public internal(set) var r = Quorum.quorum
     public internal(set) var w = Quorum.quorum
     public internal(set) var pr = 0
@@ -232,4 +233,11 @@ extension Configuration {
     public func backgroundThreadCount(cores: Int) -> Int {
         backgroundThreads ?? min(8, max(2, cores / 2))
     }
+}
+
+/// Which of a connection's commands take effect in the order sent.
+public enum PipelineOrder: String, CaseIterable, Sendable {
+    case connection
+    /// Only those on one key.
+    case key
 }

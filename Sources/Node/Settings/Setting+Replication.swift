@@ -70,6 +70,15 @@ extension Setting {
             Both stay writable when nodes fail. Overridden by a keyspace (`martletctl keyspace`).
             """),
         Setting(
+            .replication, "pipeline-order", \.pipelineOrder, Choice<PipelineOrder>(),
+            default: "connection", isChangeable: true,
+            "which pipelined commands take effect in the order sent",
+            """
+            With 'connection' all do, as in Redis. With 'key' only those on the same key do, and
+            pipelines that write several keys are faster. A connection can choose for itself with
+            CLIENT PIPELINE-ORDER.
+            """),
+        Setting(
             .replication, "request-timeout-ms", \.chosenTimeoutMs,
             Automatic(TimeSpan(.milliseconds, 10...600_000)), default: "auto", isChangeable: true,
             "time that a request waits for its replicas",

@@ -21,7 +21,7 @@ struct Options: Sendable, Equatable {
     var wantsTrace = false
     var shrinks = false
     var isLong = false
-    var isOrderStrict = false
+
     var wantsJSON = false
     var wantsBugs = false
     /// Whether a pair of faults and actions that no run exercised is a failure.
@@ -68,7 +68,6 @@ struct Options: Sendable, Equatable {
           --atomicity       only run transactions on strict keys under faults
           --regions         give every run two or three regions, and a WAN between them
           --long            make every run long: up to nine nodes, and many kinds of clients at once
-          --strict-order    also check the order of pipelined commands on different keys
           --all-pairs       fail if two kinds of faults or actions never met in a run (takes
                             thousands of seeds)
           --seed N          run seed N alone; if a rule is broken, print its last events and the
@@ -141,7 +140,7 @@ struct Options: Sendable, Equatable {
         case "--trace": wantsTrace = true
         case "--shrink": shrinks = true
         case "--long": isLong = true
-        case "--strict-order": isOrderStrict = true
+
         case "--json": wantsJSON = true
         case "--bugs": wantsBugs = true
         case _ where Self.emphases.contains(name): emphasis = name
@@ -185,8 +184,7 @@ struct Options: Sendable, Equatable {
             ("--bug", "--seeds"), ("--bug", "--seconds"), ("--kind", "--seed"),
             ("--all-pairs", "--seed"), ("--all-pairs", "--bugs"), ("--all-pairs", "--bug"),
             ("--record", "--seed"), ("--record", "--kind"), ("--unguided", "--record"),
-            ("--strict-order", "--bug"),
-            ("--strict-order", "--bugs"),
+
         ] + emphasisConflicts where given.contains(one) && given.contains(other) {
             throw .usage("'\(one)' and '\(other)' exclude each other")
         }
@@ -226,16 +224,14 @@ extension Options {
 
     /// Runs without an injected bug.
     var spec: RunSpec {
-        var spec = RunSpec(
+        RunSpec(
             emphasis.flatMap { .init(rawValue: String($0.dropFirst(2))) }, isLong: isLong)
-        spec.isOrderStrict = isOrderStrict
-        return spec
     }
 
     /// The flags that a replay of one seed must repeat.
     var replayFlags: [String] {
         [
-            emphasis, isLong ? "--long" : nil, isOrderStrict ? "--strict-order" : nil,
+            emphasis, isLong ? "--long" : nil,
             unguidedSeeds.map { "--unguided \($0)" },
         ].compactMap(\.self)
     }

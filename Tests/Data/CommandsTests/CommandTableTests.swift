@@ -123,7 +123,7 @@ import Testing
         let newer = [
             "client|setinfo", "client|no-touch", "cluster|myshardid", "zrank", "zrevrank", "wait",
             "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "command|getkeys",
-            "command|getkeysandflags", "cluster|regionslots",
+            "command|getkeysandflags", "cluster|regionslots", "client|pipeline-order",
         ]
         let ownSubcommands = ["unblock", "tracking", "trackinginfo", "caching", "getredir"].map {
             "client|" + $0

@@ -9,6 +9,7 @@ import MartletPlacement
 import MartletRESP
 import MartletRecords
 import MartletReplication
+import MartletSessions
 import Testing
 
 @testable import MartletEngine
@@ -191,6 +192,16 @@ import Testing
         #expect(try stage.test.ask(Self.get, at: 3).strings == Self.keys.map { _ in "2" })
     }
 
+    @Test func `a replica that commits for its janitor releases the lock`() throws {
+        let stage = try stage()
+        _ = try send(Self.set(1), until: .commit, stage)
+        let lock = try #require(try stage.test.plane(3).coordination.locks.keyLocks.all.first?.lock)
+        stage.release(from: [2, 3], to: [2, 3])
+        try #require(stage.cluster[3].process).sessions.hosts[0].desk.recover(
+            try #require(lock.claim?.id))
+        stage.cluster.wait(ms: 350)
+        #expect(try stage.test.plane(3).coordination.locks.keyLocks.isEmpty)
+    }
     @Test func `a decision removes the one before it`() throws {
         let stage = try stage()
         for value in 1...20 { try stage.send("MSET a\(value) 1 b\(value) 1", at: 1) }

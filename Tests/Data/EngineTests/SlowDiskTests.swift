@@ -27,7 +27,7 @@ import Testing
                 let client = clients[index]
                 guard client.connection.openCount == 0 else {
                     clients[index].waitedMs += 1
-                    if client.waitedMs == 250 {
+                    if client.waitedMs == 350 {
                         late.append(
                             "\(test.cluster.timeNs / 1_000_000) \(Self.commands[client.turn]) at \(index + 1)"
                         )

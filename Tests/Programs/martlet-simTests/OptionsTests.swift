@@ -16,10 +16,10 @@ import Testing
     }
 
     @Test func `a replay repeats the flags that change a run`() throws {
-        let flags = ["--stalls", "--long", "--strict-order"]
+        let flags = ["--stalls", "--long"]
         let options = try Options(flags + ["--jobs", "1"])
         #expect(options.replayFlags == flags)
-        #expect(options.spec.isLong && options.spec.isOrderStrict)
+        #expect(options.spec.isLong)
         #expect(throws: (any Error).self) { try Options(["--shrink"]) }
     }
 

@@ -20,7 +20,7 @@ import Testing
         "truncatesTooMuch", "confirmsTooMuch", "adoptsVotersLate", "repliesBeforeSync",
         "lowersQuorumsEarly", "mergeDropsConcurrentAdds", "mergesThePast",
         "skipsTransactionOnce", "publishesOwnExpiry", "purgesHeldKeys", "evictsLocally",
-        "journalsOnlyOwnWrites",
+        "journalsOnlyOwnWrites", "reordersPipelines",
     ])
     func `an injected bug is found`(name: String) throws {
         let bug = try #require(BugSearch.all.first { $0.name == name })

@@ -17,15 +17,6 @@ import Testing
         #expect(try RunSpec(.linearizable).run(seed).findings == [])
     }
 
-    @Test func `strict order finds a reordered pipeline, which is otherwise not checked`() throws {
-        var strict = RunSpec(.races)
-        strict.isOrderStrict = true
-        let seed = try (UInt64(1)...50).first {
-            try "\(strict.run($0).findings)".contains("pipeline is reordered")
-        }
-        #expect(try RunSpec(.races).run(try #require(seed)).findings == [])
-    }
-
     @Test func `faults are aimed at the steps of a transaction`() throws {
         var spec = RunSpec(.rounds)
         spec.features = [.transfers]

@@ -95,6 +95,13 @@ enum ConnectionSpecs {
                     summary: "Instruct the server whether to reply to commands",
                     run: .sessionAlone),
                 CommandSpec(
+                    "client|pipeline-order", arity: 3, group: .martlet, since: "0.5.0",
+                    flags: [.noscript, .loading, .stale], categories: [.slow, .connection],
+                    complexity: "O(1)",
+                    summary:
+                        "Keep the order of all pipelined commands, or only of those on one key",
+                    run: .sessionAlone),
+                CommandSpec(
                     "client|no-evict", arity: 3, group: .connection, since: "7.0.0",
                     flags: [.admin, .noscript, .loading, .stale],
                     categories: [.admin, .slow, .dangerous, .connection],
@@ -240,6 +247,7 @@ extension CommandID {
     public static let clientList = CommandID(named: "client|list")
     public static let clientKill = CommandID(named: "client|kill")
     public static let clientReply = CommandID(named: "client|reply")
+    public static let clientPipelineOrder = CommandID(named: "client|pipeline-order")
     public static let clientNoEvict = CommandID(named: "client|no-evict")
     public static let clientNoTouch = CommandID(named: "client|no-touch")
     public static let clientPause = CommandID(named: "client|pause")

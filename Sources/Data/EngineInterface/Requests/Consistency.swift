@@ -113,6 +113,8 @@ public struct Consistency: Sendable, Equatable {
         return quorums
     }
 
+    /// Whether r and w are both a majority.
+    package var areMajorities: Bool { 2 * min(r, w) > Int(n) }
     /// Whether r and w are both symbolic.
     package var followsReplicas: Bool { counts.r.code > Int8.max && counts.w.code > Int8.max }
 

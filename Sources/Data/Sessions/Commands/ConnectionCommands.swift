@@ -17,6 +17,7 @@ struct ConnectionCommands: CommandHandler {
         .consistency: { $0.changeConsistency($1) },
         .ringWatch: { group, _ in group.watchRing() },
         .clientReply: { $0.setReplyMode($1[2]) },
+        .clientPipelineOrder: { $0.setPipelineOrder($1[2]) },
         .readOnly: { group, _ in group.answer(.ok) },
         .readWrite: { group, _ in group.answer(.ok) },
     ]
@@ -45,6 +46,8 @@ struct ConnectionCommands: CommandHandler {
         let watch = RingWatch(desk.host)
         session.options.ringWatch = watch
         session.consistency.failsFast = true
+        // Such a client spreads its pipelines over the nodes, and shares its connections among tasks.
+        session.options.ordersKeys = session.options.ordersKeys ?? false
         answer(.integer(Int64(clamping: watch.epoch)))
     }
 
@@ -63,6 +66,7 @@ struct ConnectionCommands: CommandHandler {
         session.options.encoder.version = .two
         session.options.replyMode = .on
         session.options.ringWatch = nil
+        session.options.ordersKeys = nil
         session.options.database = .zero
         info.name = ""
         info.isExemptFromEviction = false
@@ -84,6 +88,14 @@ struct ConnectionCommands: CommandHandler {
         }
     }
 
+    private func setPipelineOrder(_ text: [UInt8]) {
+        switch Keyword(text) {
+        case "connection": session.options.ordersKeys = true
+        case "key": session.options.ordersKeys = false
+        default: return answer(.error("ERR the order must be CONNECTION or KEY"))
+        }
+        answer(.ok)
+    }
     /// Sets what is named, and answers everything as it is then, in numbers: for keys of no
     /// keyspace.
     private func changeConsistency(_ arguments: [[UInt8]]) {

@@ -67,6 +67,8 @@ extension ClientSession {
         pending.abandon()
         abandonStreaming()
         startHeldCommands()
+        pipeline.removeReads()
+        continuePipeline()
         output.discard()
         desk.removeMonitor(self)
         transaction.forget(desk.node)

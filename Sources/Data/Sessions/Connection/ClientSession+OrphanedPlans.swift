@@ -9,7 +9,7 @@ extension ClientSession {
             let progress = orphanedPlans.first(where: {
                 Int(sequence &- $0.firstSequence) < $0.replies.count
             })
-        else { return }
+        else { return continuePipeline() }
         progress.noteReply(reply, sequence, sizeMax: desk.stageBytesMax)
         if progress.missing == 0 { advanceOrphan(progress, progress.endStage()) }
     }
@@ -32,5 +32,7 @@ extension ClientSession {
     }
 
     /// Whether requests may still carry its number.
-    var hasOrphans: Bool { !orphanedPlans.isEmpty || transaction.inFlightCount > 0 }
+    var hasOrphans: Bool {
+        !orphanedPlans.isEmpty || transaction.inFlightCount > 0 || pipeline.isActive
+    }
 }

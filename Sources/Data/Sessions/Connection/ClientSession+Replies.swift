@@ -6,6 +6,7 @@ public import MartletRESP
 extension ClientSession {
     /// Takes the reply to one of this session's requests.
     public func complete(_ sequence: UInt32, _ reply: Reply) {
+        if pipeline.noteReply(to: sequence), reply.isError { refuseFollowers(ifUnknown: reply) }
         if case .push = reply, let handle = ReplyHandle(reply) {
             return beginStreaming(sequence, from: handle)
         }
@@ -68,6 +69,7 @@ extension ClientSession {
         }
         if !state.isOpen, pending.isEmpty { finish() }
         if !transaction.held.isEmpty { startHeldCommands() }
+        if !schedule.isProcessing { continuePipeline() }
         if !streaming.isEmpty { continueStreaming() }
     }
 

@@ -9,6 +9,8 @@ struct SessionSchedule {
     fileprivate(set) var hasYielded = false
     /// Whether `process` is on the stack.
     var isProcessing = false
+    /// The same for `startBursts`.
+    var isStartingBursts = false
     /// When the last command started, if it is of a kind that can take long; else 0.
     var longCommandStartNs: UInt64 = 0
 }

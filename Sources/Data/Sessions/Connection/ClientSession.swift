@@ -30,6 +30,7 @@ public final class ClientSession {
 
     var input = SessionInput()
     var pending: PendingReplies
+    var pipeline = Pipeline()
     var output: SessionOutput
     var options: SessionOptions
     var access: SessionAccess
@@ -131,6 +132,7 @@ public final class ClientSession {
         var started = 0
         defer {
             schedule.isProcessing = false
+            continuePipeline()
             if started > 0 { desk.turns.note(started, passNs: desk.loop.passStartNs) }
         }
         while state.isOpen {
@@ -193,7 +195,7 @@ public final class ClientSession {
     /// Starts the command that is in the parser.
     private func begin() {
         let (command, invocation) = input.parser.interpret()
-        if transaction.inFlightCount > 0, !mayFollowTransactions(invocation) {
+        if mustWait(invocation) {
             transition(.commandDeferred)
             return holdBack()
         }
@@ -201,7 +203,9 @@ public final class ClientSession {
         info.lastCommand = command
         pending.command = command
         if options.replyMode == .skipNext { beginSkipped() }
+        let isRefused = input.refusedBytes > 0 && takeRefusal(of: command)
         if access.isScreened, !screen(invocation) || !trackCommand() { return }
+        if isRefused, let command { return reject(command, Self.behindUnknownOutcome) }
         if desk.isFollowing, let command, isRefusedWhileFollowing {
             return reject(command, FollowingSpecs.readOnly)
         }
@@ -259,7 +263,7 @@ public final class ClientSession {
                 .waiting, .request(request), bytes: input.parser.commandSize,
                 startedNs: desk.loop.now.monotonicNs)
             if isFrequency { return submitFrequency(of: request, sequence) }
-            submit(request, sequence, mayStream: mayStream(request.operation))
+            submitInOrder(request, sequence)
         case .plan(let plan): start(command: plan, input.parser, size: input.parser.commandSize)
         case .session(let id, let arguments):
             schedule.longCommandStartNs = desk.loop.readMonotonicNs()
@@ -274,7 +278,11 @@ public final class ClientSession {
     }
 
     /// Sends one request to the shard of its key.
-    func submit(_ request: KeyRequest, _ sequence: UInt32, mayStream: Bool = false) {
+    func submit(_ request: KeyRequest, _ sequence: UInt32) {
+        host.submit(route(request, sequence, mayStream: false))
+    }
+    @inline(__always)
+    func route(_ request: KeyRequest, _ sequence: UInt32, mayStream: Bool) -> Request {
         let key = ObjectKey(request.key, in: request.database ?? options.database)
         let number = RequestNumber(loop: desk.index, session: index, sequence: sequence)
         var routed = Request(
@@ -285,7 +293,7 @@ public final class ClientSession {
         } else if mayStream {
             routed.kind = .streamedRead
         }
-        host.submit(consume routed)
+        return routed
     }
 
     /// Takes a plan one step further.

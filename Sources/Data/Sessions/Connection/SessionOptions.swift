@@ -12,6 +12,8 @@ struct SessionOptions {
     /// Changes only while no command is in flight.
     var database = Database.zero
     var quorums: SessionQuorums
+    /// Set by `CLIENT PIPELINE-ORDER`; nil to follow `pipeline-order`.
+    var ordersKeys: Bool?
     /// Nil until `RINGWATCH`.
     var ringWatch: RingWatch?
     var slotMap: ClientSlotMap

@@ -4,6 +4,8 @@ public import MartletPlacement
 /// of them, and the simulator starts from these values.
 public struct SessionSettings: Sendable {
     public var consistencyMode = ConsistencyMode.ordered
+    /// Whether `pipeline-order` is `connection`.
+    public var ordersKeys = true
     public var requestTimeoutMs = 1000
     public var clockDriftMsMax = 60_000
     public var isClusterMode = false

@@ -111,9 +111,10 @@ extension ClientSession {
         let sequence = pending.append(
             .waiting, words, bytes: bytes, startedNs: desk.loop.now.monotonicNs)
         transaction.inFlightCount += 1
-        new.done = { [self, isScript = new.script != nil] reply in
+        new.done = { [self, isScript = new.script != nil, isOrdered = new.keepsOrder] reply in
             transaction.inFlightCount -= 1
             if state.isGone, !isScript { noteUnheard(reply) }
+            if isOrdered, reply.isError { refuseFollowers(ifUnknown: reply) }
             complete(sequence, reply)
         }
         guard !mayStart else { return desk.scheduler.submit(new, in: transaction.lane) }

@@ -102,6 +102,7 @@ final class RequestPlanner {
         hasLinearizableKeys ? keys.first { mode(TransactionKey($0)) == .linearizable } : nil
     }
 
+    func mode(of key: ObjectKey) -> ConsistencyMode { mode(TransactionKey(key)) }
     func isStrict(_ key: [UInt8]) -> Bool { keyspaces.isStrict(key) }
 
     /// Whether the key refuses transactions while a majority of its primaries is gone.

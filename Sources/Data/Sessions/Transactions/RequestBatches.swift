@@ -18,6 +18,8 @@ final class RequestBatches {
         var consistency = ConsistencyOverride()
         /// See `Request.allowanceMs`.
         var allowanceMs: UInt32 = 0
+        /// Unless 0, its requests are optimistic reads.
+        var stableSinceNs: UInt64 = 0
     }
 
     private final class Batch {
@@ -104,6 +106,9 @@ final class RequestBatches {
                 origin: .client(number.rawValue), key: item.key, operation: item.operation,
                 consistency: common ?? desk.rules.resolve(wanted, for: item.key.bytes))
             request.allowanceMs = batch.sender.allowanceMs
+            if batch.sender.stableSinceNs != 0 {
+                request.kind = .optimisticRead(sinceNs: batch.sender.stableSinceNs)
+            }
             request.consistency.timeoutMs += batch.sender.allowanceMs
             host.submit(request)
         }

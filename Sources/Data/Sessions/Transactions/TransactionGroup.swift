@@ -72,7 +72,7 @@ final class TransactionGroup {
     private(set) var members: [Member] = []
     var keys = KeyTable<KeyState>()
     private(set) var startedCount = 0
-    /// Whether some member has used several keys.
+    /// Whether some member, or some connection that keeps its order, has used several keys.
     private(set) var spansKeys = false
     private var (declaredCount, size, replyBytes, openCount) = (0, 0, 0, 0)
     private var active: [Int] = []
@@ -254,6 +254,13 @@ final class TransactionGroup {
             spansKeys = spansKeys || first != key
         } else {
             members[member].firstKey = key
+            // Separate proposals could be chosen in any order.
+            if member > 0, members[member - 1].firstKey != key,
+                members[member - 1].transaction.lane === members[member].transaction.lane,
+                members[member].transaction.keepsOrder
+            {
+                spansKeys = true
+            }
         }
         if request.operation.kind != .read { members[member].mayHaveWritten = true }
         calls.append(Call(key: key, operation: request.operation, command: command))

@@ -160,6 +160,10 @@ final class TransactionScheduler {
             for rest in lane.queue where rest.done != nil {
                 rest.finish(ScriptTransaction.clientGone)
             }
+        } else if reply?.hasUnknownOutcome == true, transaction.keepsOrder {
+            for rest in lane.queue where rest.done != nil {
+                rest.finish(ClientSession.behindUnknownOutcome)
+            }
         }
         count -= lane.queue.count
         lane.queue.removeAll { $0.done == nil }

@@ -9,6 +9,7 @@ extension Configuration {
     var sessionSettings: SessionSettings {
         var settings = SessionSettings()
         settings.consistencyMode = consistencyMode
+        settings.ordersKeys = pipelineOrder == .connection
         settings.requestTimeoutMs = requestTimeoutMs
         settings.clockDriftMsMax = clockDriftMsMax
         settings.isClusterMode = isClusterMode

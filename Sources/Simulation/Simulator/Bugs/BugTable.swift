@@ -244,6 +244,10 @@ extension InjectedBug {
             Row(
                 "a direct attempt commits after a key that it has seen has expired",
                 test: "DirectPrepareTests")
+        case .reordersPipelines:
+            Row(
+                "a connection's commands on different keys overtake each other",
+                [.strictlySerializable], seeds: 300, needs: [.races])
         case .purgesReceipts:
             Row("a purge removes a receipt that a retry needs", test: "BallotTests")
         case .showsUnrecordedExpiry:

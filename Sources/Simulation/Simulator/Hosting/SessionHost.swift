@@ -57,6 +57,8 @@ final class SessionHost: ClientHost {
     func accept(_ connection: ClientConnection) {
         let session = desk.accept(connection)
         session.consistency = connection.wanted
+        // Its checkers follow each request to its key, and would see the steps of a burst.
+        if connection.isObserved { session.ordersKeys = false }
         (connection.host, connection.session) = (self, session)
         connections[session.index] = connection
     }

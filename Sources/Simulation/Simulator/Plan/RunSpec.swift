@@ -9,9 +9,6 @@ public struct RunSpec: Sendable {
 
     /// Whether every run is a long one. Otherwise the seed decides.
     public var isLong = false
-    /// Whether pipelines are checked for their order across keys. The protocol does not pass this
-    /// yet.
-    public var isOrderStrict = false
     var needs: [Need] = []
     /// These happen more often than others.
     var faults: [Fault] = []

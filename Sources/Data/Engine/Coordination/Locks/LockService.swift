@@ -238,7 +238,13 @@ struct LockService: Sendable {
     /// lock any more.
     @inline(never)
     mutating func noteWrite(_ record: [UInt8], on key: ObjectKey, _ context: inout ShardContext) {
-        guard let id = intents.remove(record, on: key, &context) else { return }
+        if let id = intents.remove(record, on: key, &context) {
+            noteCommit(of: id, on: key, &context)
+        }
+    }
+    /// The transaction's write is stored here. Its coordinator sends no release to a replica that has had the intent.
+    mutating func noteCommit(of id: TransactionID, on key: ObjectKey, _ context: inout ShardContext)
+    {
         if let owner = keyLocks.owner(
             on: key, where: { $0.claim?.id == id && $0.isGranted && $0.owner.link != nil })
         {

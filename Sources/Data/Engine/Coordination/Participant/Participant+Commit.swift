@@ -54,6 +54,7 @@ extension Participant {
         }
         if isBacked { store.markBacked(handle) }
         locks.intents.remove(of: id, on: request.key, &context)
+        if branch == nil { locks.noteCommit(of: id, on: request.key, &context) }
         context.counters.writes += 1
         context.work.noteStored(bytes: record.count)
         // The record may be stored here already, and its batch written.

@@ -363,10 +363,10 @@ struct Proposer: Sendable {
         _ replies: inout Replies, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) -> Ending? {
         guard let index = proposals.index(of: key) else { return nil }
-        let (votes, startedNs, hasBallot, mayGiveWay) = proposals.values[index].update {
+        let (votes, startedNs, hasBallot, isRecovery) = proposals.values[index].update {
             (
                 $0.round.votes, $0.startedNs, $0.terms != nil,
-                $0.terms != nil && !$0.first.request.isRecovery
+                $0.first.request.isRecovery
             )
         }
         let (replicas, own) = (votes.replicas, votes.replicas.ownPlace)
@@ -375,8 +375,12 @@ struct Proposer: Sendable {
                 stalledPeers.probe(replicas.nodes[$0], about: key, &context)
             }
             // If only slow replicas are left, its settlement locks the quick ones.
-            if mayGiveWay,
-                context.quickMajority(of: replicas)?.intersection(votes.awaited).isEmpty == true
+            // A settlement gives way too, unless it has had to lock a slow one.
+            if hasBallot, let quick = context.quickMajority(of: replicas),
+                quick.intersection(votes.awaited).isEmpty,
+                !isRecovery
+                    || votes.refusal?.isContention == true
+                        && quick.subtracting(votes.locked).isEmpty
             {
                 return abandon(index, &writes, &replies, &store, &context)
             }

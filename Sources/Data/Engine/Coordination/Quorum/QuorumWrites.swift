@@ -274,11 +274,13 @@ struct QuorumWrites: Sendable {
             round.hasNotices = false
             return replicate(round, of: nil, unreached, &replies, &store, &context)
         }
+        // Either nobody is likely to wait for them, or rounds follow each other and show the intent.
+        let isDeferrable = chosen.isDirect || chosen.intent != nil
         // Also those that have yet to respond, which may only be waiting for their disks.
         (hasBallot ? peers : PlaceSet()).each {
             context.send(
                 .chosen(PeerKey(key), chosen.ballot), to: replicas.nodes[$0], about: replicas,
-                after: context.batches.holdForStores, isDeferrable: chosen.isDirect)
+                after: context.batches.holdForStores, isDeferrable: isDeferrable)
         }
         awaitOwnCopy(of: id, wantsDurability: requirement.dw > 0, &context)
         let rest = PlaceSet(first: replicas.holders).subtracting(peers.union(replicas.ownPlace))

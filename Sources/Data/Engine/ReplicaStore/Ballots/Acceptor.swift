@@ -27,8 +27,8 @@ struct Acceptor: Sendable {
     struct Intent: Sendable {
         let proposal: AcceptedProposal
         let proposer: NodeNumber
-        /// Nil after a restart.
-        let contents: Contents?
+        /// Nil after a restart, and once they are taken.
+        fileprivate var contents: Contents?
         /// Of the topology at its arrival; 0 after a restart.
         fileprivate let epoch: UInt64
         fileprivate let acceptedNs: UInt64
@@ -193,6 +193,18 @@ struct Acceptor: Sendable {
 
     // MARK: Closing
 
+    /// What to merge if the key's intent has this ballot. Moving the contents out spares their copy.
+    @inline(__always)
+    mutating func takeContents(at ballot: Ballot, of key: ObjectKey) -> (
+        contents: Contents?, record: [UInt8], proposer: NodeNumber
+    )? {
+        guard let index = intents.index(of: key), intents.values[index].proposal.ballot == ballot
+        else { return nil }
+        return (
+            intents.values[index].contents.take(), intents.values[index].proposal.record,
+            intents.values[index].proposer
+        )
+    }
     /// Deletes the key's intent if a copy with these versions has closed it.
     mutating func close(_ key: ObjectKey, by versions: Versions, _ context: inout ShardContext) {
         guard let index = intents.index(of: key) else { return }

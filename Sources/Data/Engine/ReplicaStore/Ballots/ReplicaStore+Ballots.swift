@@ -144,15 +144,14 @@ extension ReplicaStore {
         chosenAt ballot: Ballot, _ handle: CacheHandle, _ context: inout ShardContext
     ) {
         guard !acceptor.isEmpty, case let key = withEntry(handle, { $0.key }),
-            let intent = acceptor[key],
-            intent.proposal.ballot == ballot
+            let intent = acceptor.takeContents(at: ballot, of: key)
         else { return }
         let delta: Delta? =
             switch intent.contents {
             case .whole(let delta) where !delta.head.isCorrupt: delta
             case .patch(let patch): withObject(handle) { Delta(patch, completedWith: $0) }
             case .whole, nil:
-                withObject(handle) { Delta(decoding: intent.proposal.record, completedWith: $0) }
+                withObject(handle) { Delta(decoding: intent.record, completedWith: $0) }
             }
         let isBacked = isBacked(handle, context)
         guard let delta, merge(delta, into: handle, .needed, &context) == nil else { return }

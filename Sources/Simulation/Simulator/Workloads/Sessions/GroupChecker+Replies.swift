@@ -59,7 +59,7 @@ extension GroupChecker {
             }
         }
         let verdict = search()
-        if verdict == .linearizable, plan.spec.isOrderStrict, group.mode != .available {
+        if verdict == .linearizable, group.mode != .available {
             for (index, call) in calls.enumerated() where operations[index].isAcknowledged {
                 operations[index].predecessors = call.predecessors.compactMap { earlier in
                     calls.firstIndex { $0 === earlier }
