@@ -39,7 +39,9 @@ import Testing
             // The others are about all that a connection does, which is many callers' here.
             let isLeftOut =
                 spec.deprecation != nil || spec.name.hasSuffix("|help")
-                || ["dcall", "ringwatch", "consistency", "wait", "waitaof"].contains(spec.name)
+                || [
+                    "dcall", "ringwatch", "consistency", "wait", "waitaof", "client|pipeline-order",
+                ].contains(spec.name)
                 // Records are for martlet-dump, and mean nothing to a program.
                 || ["dexport", "dimport", "dapply"].contains(spec.name)
                 || spec.name.hasPrefix("dfollow|")

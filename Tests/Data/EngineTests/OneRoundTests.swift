@@ -13,7 +13,8 @@ import Testing
     /// Of the commands, at node 1.
     private func lockRounds(_ commands: [String]) throws -> Int {
         let before = try stage.test.plane(1).counters.lockRounds
-        try stage.test.ask(commands.joined(separator: "; "), at: 1)
+        try stage.test.ask(
+            (["CLIENT PIPELINE-ORDER KEY"] + commands).joined(separator: "; "), at: 1)
         return Int(try stage.test.plane(1).counters.lockRounds - before)
     }
 

@@ -80,6 +80,21 @@ import Testing
         stage.cluster.wait(ms: 100)
         #expect(try stage.test.ask("MGET a b c", at: 2).strings == ["1", "1", "1"])
     }
+    @Test(arguments: [false, true])
+    func `a node that was paused keeps no branch of a burst`(isCached: Bool) throws {
+        let stage = try stage(nodes: 5)
+        let keys = stage.test.keys { !$0.contains(1) && $0.contains(5) }.prefix(20)
+        let sets = keys.map { "SET \($0) 1" }.joined(separator: "; ")
+
+        if isCached { try stage.test.ask(sets, at: 1) }
+        stage.cluster.pause(5)
+        #expect(try stage.test.ask(sets, at: 1) == .ok)
+        stage.cluster.resume(5)
+        stage.cluster.wait(ms: 200)
+        for node in stage.nodes {
+            #expect(try stage.test.plane(node).coordination.locks.keyLocks.isEmpty)
+        }
+    }
     @Test func `an unavailable key fails only its own commands`() throws {
         let stage = try stage(nodes: 5)
         let lost = stage.test.keys { Set($0).isSuperset(of: [4, 5]) }[0]

@@ -4,7 +4,8 @@ import Testing
 
 @testable import MartletSimulator
 
-/// Node 1, where locking rounds begin, takes 400 ms for each fsync. A client of each node uses the same keys.
+/// Node 1, where locking rounds begin, takes 400 ms for each fsync. A client of each node uses the
+/// same keys.
 @Suite struct SlowDiskTests {
     private static let commands = [
         "SET a 1", "GET a", "INCR counter", "LPUSH queue 1", "RPOP queue",

@@ -22,7 +22,10 @@ extension CorruptsFiles {
         var commands = Self.keys.prefix(count).enumerated().map { ["SET", $1, Self.value($0)] }
         // On a loaded machine a node sheds some of them.
         try wait(for: "all keys to be written", within: .seconds(120), every: 100_000) {
-            let replies = try node.connect().pipeline(commands)
+            // Each key is then a write of its own in the log.
+            let replies = try node.connect().pipeline(
+                [["CLIENT", "PIPELINE-ORDER", "KEY"]] + commands
+            ).dropFirst()
             commands = zip(commands, replies).filter { $0.1 != .ok }.map(\.0)
             return commands.isEmpty
         }

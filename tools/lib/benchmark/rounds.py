@@ -9,7 +9,7 @@ import sys
 import time
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from harness.nodes import Node, wait_until_settled
 from harness.ports import HOST
@@ -38,6 +38,9 @@ MESSAGES_TOLERANCE = 0.1
 RESTING_KEYS = 2000
 GROWTH_BYTES_MAX = 16
 CONTENDERS = 12
+PIPELINED_KEYS = 20_000
+# Nodes and shards.
+LAYOUTS = {"three nodes": (3, 1), "five nodes": (5, 1), "four shards": (3, 4)}
 
 # For each build, a figure by the name of its row.
 Figures = list[dict[str, float]]
@@ -141,27 +144,53 @@ def resting_bytes(build: Build) -> dict[str, float]:
     return found
 
 
-def contended_rates(builds: list[Build], seconds: float, rounds: int) -> Figures:
-    """Operations a second, as the median of rounds in which the builds take turns."""
-    blocks = [
-        encode("MULTI") + encode("INCR", "hot:block") + encode("INCR", f"cold:{index}")
-        + encode("EXEC") for index in random.sample(range(1000), 1000)]
-    # The requests, and the lines of a reply.
-    loads = {"INCR": ([encode("INCR", "hot")], 1), "MULTI on two keys": (blocks, 6)}
+class Load(NamedTuple):
+    # What a connection sends at once, and the lines of its replies.
+    requests: list[bytes]
+    lines: int
+    connections: int = CONTENDERS
+
+
+def rates(
+    builds: list[Build], loads: dict[str, Load], settings: Untyped, nodes: int = 3, shards: int = 1
+) -> Figures:
+    """Requests a second, as the median of rounds in which the builds take turns."""
     found: Figures = [{} for _ in builds]
+    spans = [0.3] + [settings.seconds] * max(3, settings.rounds)
     with contextlib.ExitStack() as stack:
         systems = []
         for build in builds:
-            start(nodes := stack.enter_context(build.nodes("contention")))
-            addresses = [(HOST, node.port) for node in nodes]
-            systems.append(serving.System(build.name, addresses, [each.process for each in nodes]))
-        for name, (requests, lines) in loads.items():
-            _, *rates = [
-                [transactions.drive(each, requests, lines, CONTENDERS, span)[0] for each in systems]
-                for span in [0.3] + [seconds] * rounds]
-            for figures, own in zip(found, zip(*rates, strict=True), strict=True):
+            folder = f"{next(iter(loads))}-{nodes}-{shards}".replace(" ", "-")
+            start(group := stack.enter_context(build.nodes(folder, nodes, shards=shards)))
+            addresses = [(HOST, node.port) for node in group]
+            systems.append(serving.System(build.name, addresses, [each.process for each in group]))
+        for name, load in loads.items():
+            _, *rounds = [
+                [transactions.drive(each, *load, span)[0] for each in systems] for span in spans]
+            for figures, own in zip(found, zip(*rounds, strict=True), strict=True):
                 figures[name] = statistics.median(own)
     return found
+
+
+def contended_loads() -> dict[str, Load]:
+    blocks = [
+        encode("MULTI") + encode("INCR", "hot:block") + encode("INCR", f"cold:{index}")
+        + encode("EXEC") for index in random.sample(range(1000), 1000)]
+    return {"INCR": Load([encode("INCR", "hot")], 1), "MULTI on two keys": Load(blocks, 6)}
+
+
+def pipelined_loads() -> dict[str, Load]:
+    def pipelines(count: int, reads: float = 0, last: bytes = b"") -> list[bytes]:
+        def command() -> bytes:
+            key = f"key:{random.randrange(PIPELINED_KEYS)}"
+            return encode("STRLEN", key) if random.random() < reads else encode("SET", key, value())
+
+        return [b"".join(command() for _ in range(count)) + last for _ in range(200)]
+
+    return {
+        "bulk load": Load(pipelines(100), 100, 1),
+        "hot counter": Load(pipelines(15, last=encode("INCR", "hot")), 16),
+        "multiplexed": Load(pipelines(32, reads=0.8), 32, 3)}
 
 
 class Section:
@@ -223,14 +252,27 @@ class Section:
             " Names have 11 bytes, and values 64.", "written by", "bytes", found, ".1f")
 
     def contention(self) -> None:
-        found = self._figures["contention"] = contended_rates(
-            self._builds, self._settings.seconds, max(3, self._settings.rounds))
+        found = self._figures["contention"] = rates(self._builds, contended_loads(), self._settings)
         for name in found[0] if len(found) > 1 else []:
             ratio = found[0][name] / found[1][name]
             self._report.goal(f"{name}, contended: rate", f"{ratio:.2f}", "≥ 1 ×", ratio >= 1)
         self._add_table(
             f"{CONTENDERS} clients, spread over the nodes, share one key, with `wal-sync 1000`."
             " Unlike the other figures, these need an idle machine.", "", "a second", found, ",.0f")
+
+    def pipelines(self) -> None:
+        found: Figures = [{} for _ in self._builds]
+        loads = pipelined_loads()
+        for layout, sizes in LAYOUTS.items():
+            measured = rates(self._builds, loads, self._settings, *sizes)
+            for figures, own in zip(found, measured, strict=True):
+                figures.update({f"{name}, {layout}": own[name] * loads[name].lines for name in own})
+        self._figures["pipelines"] = found
+        self._add_table(
+            f"Pipelines on {PIPELINED_KEYS:,} keys, with `wal-sync 1000`. A bulk load is one"
+            f" connection with 100 SETs at a time. Each of {CONTENDERS} connections sends 15 SETs"
+            " and an INCR of the hot counter. Three multiplexed connections send 32 commands, of"
+            " which a fifth write.", "", "commands a second", found, ",.0f")
 
     def write(self) -> None:
         if len(self._builds) > 1:
@@ -285,7 +327,7 @@ def _beside(cells: list[str]) -> str:
 
 ROWS: dict[str, Callable[[Section], None]] = {
     "trips": Section.trips, "fsyncs": Section.fsyncs, "instructions": Section.instructions,
-    "disk": Section.disk, "contention": Section.contention}
+    "disk": Section.disk, "contention": Section.contention, "pipelines": Section.pipelines}
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:

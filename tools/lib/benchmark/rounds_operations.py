@@ -25,6 +25,10 @@ def ten_keys(index: int) -> list[str]:
     return [f"string:{(index + 10 * step) % KEYS}" for step in range(10)]
 
 
+def sixteen_keys(index: int) -> list[str]:
+    return [f"string:{(index + 6 * step) % KEYS}" for step in range(16)]
+
+
 def set_ten(index: int) -> list[Command]:
     return [["MSET", *itertools.chain(*((key, value()) for key in ten_keys(index)))]]
 
@@ -58,6 +62,12 @@ OPERATIONS = [
         lambda index: [["EVALSHA", transactions.LIMITER_SHA, 1, f"limit:{index}"]], 2, 1, 1.25),
     Operation("MSET of 10", "mset", set_ten, 2, 2, 0.85),
     Operation("enqueue by MULTI", "enqueue", lambda _: transactions.enqueue(KEYS), 2, 2, 0.85),
+    Operation(
+        "16 pipelined GETs", "gets",
+        lambda index: [["GET", key] for key in sixteen_keys(index)], 1, 0, 1.05),
+    Operation(
+        "16 pipelined SETs", "sets",
+        lambda index: [["SET", key, value()] for key in sixteen_keys(index)], 2, 2, 1.6),
 ]
 
 
@@ -99,13 +109,13 @@ class Build:
     settings: Settings
 
     @contextlib.contextmanager
-    def nodes(self, part: str, **settings: object) -> Iterator[list[Node]]:
-        """Three nodes of one shard that are not started yet."""
+    def nodes(self, part: str, count: int = NODES, **settings: object) -> Iterator[list[Node]]:
+        """Nodes that are not started yet, by default of one shard."""
         every = {"shards": 1, "wal-sync": 1000}
         chosen = {name.replace("_", "-"): each for name, each in settings.items()}
         folder = self.folder / part
         with Nodes(folder, self.program.parent, {**every, **chosen, **self.settings}) as group:
-            nodes = [group.add() for _ in range(NODES)]
+            nodes = [group.add() for _ in range(count)]
             for node in nodes:
                 node.program = self.program
             yield nodes

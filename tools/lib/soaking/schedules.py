@@ -11,7 +11,7 @@ from pathlib import Path
 
 from harness.checks import Failure
 
-from soaking import double_spends, lost_writes, one_fault
+from soaking import double_spends, lost_writes, one_fault, pipelines
 from soaking.stage import Stage
 
 EXAMPLES = 5
@@ -21,7 +21,8 @@ CASES: dict[str, Callable[[Stage], Iterator[str]]] = {
     case.__name__.replace("_", "-"): case for case in (
         double_spends.late_abort, double_spends.cut_off, lost_writes.race, lost_writes.stalled_pops,
         lost_writes.leave, one_fault.slow_multi, one_fault.dead, one_fault.hung,
-        one_fault.slow_link, one_fault.stalled_link, one_fault.slow_disk, one_fault.stalled_disk)}
+        one_fault.slow_link, one_fault.stalled_link, one_fault.slow_disk, one_fault.stalled_disk,
+        pipelines.unlock, pipelines.enqueue)}
 
 
 def run(name: str, options: argparse.Namespace) -> bool:

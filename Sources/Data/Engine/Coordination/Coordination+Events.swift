@@ -246,6 +246,7 @@ extension Coordination {
         case .grantLocks(let key):
             replicaService.grantLocks(on: key, &locks, &storeWaiters, &store, &context)
         case .claimArrived(let key): rejectBusySteps(on: key, &store, &context)
+        case .claimEnded(let id, let key): rejectBusySteps(on: key, ended: id, &store, &context)
         case .collided(let key): proposer.collisions.contended.note(key, context.now)
         case .ownLockGranted(let id):
             conclude(reads.noteGrant(of: id, by: own, &locks, &store, &context), &store, &context)

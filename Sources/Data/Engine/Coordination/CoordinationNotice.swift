@@ -18,6 +18,8 @@ enum CoordinationNotice: Sendable {
     indirect case supersede(IncompleteOverwrite)
     /// A transaction has asked for the key's lock.
     case claimArrived(ObjectKey)
+    /// A transaction has released the key without having a branch.
+    case claimEnded(TransactionID, ObjectKey)
     case ownLockGranted(round: UInt64)
     /// - Parameter isBusy: see `PeerMessage.Refusal.busy`.
     case ownLockRefused(round: UInt64, isBusy: Bool = false)

@@ -30,7 +30,8 @@ extension ReplicaStore {
 
     @inline(__always)
     mutating func markBacked(_ handle: CacheHandle) { cache[handle].isBacked = true }
-    /// The object's version if it is backed. Pass that to `keepBacked` after merging a peer's backed copy.
+    /// The object's version if it is backed. Pass that to `keepBacked` after merging a peer's
+    /// backed copy.
     @inline(__always)
     mutating func backedVersion(of handle: CacheHandle, _ context: borrowing ShardContext)
         -> Ballot?

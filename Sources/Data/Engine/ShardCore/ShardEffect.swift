@@ -33,7 +33,8 @@ public enum ShardEffect: Sendable {
     /// On the connection that this shard opened to the node.
     ///
     /// - Parameter by: nil when it is not about a key.
-    /// - Parameter isDeferrable: whether it may wait up to a millisecond for the connection's next frame.
+    /// - Parameter isDeferrable: whether it may wait up to a millisecond for the connection's next
+    ///   frame.
     case send(NodeNumber, PeerMessage, by: PlacementView?, after: Hold, isDeferrable: Bool = false)
     /// To another shard of this node, as `shardReported`.
     indirect case sendToShard(Int, BoundMessage)

@@ -46,7 +46,8 @@ struct ConnectionCommands: CommandHandler {
         let watch = RingWatch(desk.host)
         session.options.ringWatch = watch
         session.consistency.failsFast = true
-        // Such a client spreads its pipelines over the nodes, and shares its connections among tasks.
+        // Such a client spreads its pipelines over the nodes, and shares its connections among
+        // tasks.
         session.options.ordersKeys = session.options.ordersKeys ?? false
         answer(.integer(Int64(clamping: watch.epoch)))
     }

@@ -8,7 +8,8 @@ internal import MartletRecords
 
 /// Makes the connection's commands take effect in the order sent.
 ///
-/// Single-key commands pass through its `Pipeline`. Any other command that has an effect stays in the parser until all before it are answered, unless those are transactions of its lane.
+/// Single-key commands pass through its `Pipeline`. Any other command that has an effect stays in
+/// the parser until all before it are answered, unless those are transactions of its lane.
 extension ClientSession {
     /// A write with an unknown outcome may yet take effect, after the commands behind it.
     static let behindUnknownOutcome = Reply.error(
@@ -91,7 +92,8 @@ extension ClientSession {
             }
         }
     }
-    /// A read whose key has changed, or that has failed, runs again by itself, and those behind it after that.
+    /// A read whose key has changed, or that has failed, runs again by itself, and those behind it
+    /// after that.
     private func read(_ commands: ArraySlice<Pipeline.Command>) {
         var sender = RequestBatches.Sender(session: index, consistency: consistency)
         sender.stableSinceNs = max(1, desk.loop.now.monotonicNs)

@@ -3,9 +3,11 @@ internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletRecords
 
-/// A connection's single-key commands that wait for their turn, and how they are divided into *bursts*.
+/// A connection's single-key commands that wait for their turn, and how they are divided into
+/// *bursts*.
 ///
-/// Each burst starts when the one before it has ended, so commands take effect in the order sent. Within a burst:
+/// Each burst starts when the one before it has ended, so commands take effect in the order sent.
+/// Within a burst:
 ///
 /// | Its commands      | Their order is kept by                                      |
 /// |-------------------|-------------------------------------------------------------|
@@ -89,7 +91,8 @@ struct Pipeline {
         return isTransaction
             ? .transaction(commands) : first.areReads ? .reads(commands) : .direct(commands)
     }
-    /// The commands from `start` on that need no transaction: unordered ones, those on one key, or reads of several.
+    /// The commands from `start` on that need no transaction: unordered ones, those on one key, or
+    /// reads of several.
     private func run(from start: Int, limit: Int) -> (end: Int, areReads: Bool) {
         func end(while matches: (Int) -> Bool) -> Int {
             (start + 1..<limit).first { !matches($0) } ?? limit

@@ -8,7 +8,8 @@ struct SessionInput {
     var wasReadFull = false
     /// The arguments of a command that the session executes itself, while it starts; else empty.
     var arguments: [[UInt8]] = []
-    /// The commands in so many bytes of the input have arrived behind a write with an unknown outcome.
+    /// The commands in so many bytes of the input have arrived behind a write with an unknown
+    /// outcome.
     var refusedBytes = 0
 
     /// Bytes received and not parsed yet; `.max` if more may wait in the socket.

@@ -96,7 +96,8 @@ final class Transaction {
     }
 
     var sessionIndex: Int { session?.index ?? RequestNumber.ownSession }
-    /// Whether it must take effect after the earlier transactions of its lane, whatever their keys are.
+    /// Whether it must take effect after the earlier transactions of its lane, whatever their keys
+    /// are.
     var keepsOrder: Bool { !isBestEffort && session?.ordersKeys == true }
 
     func noteNotAtomic(_ fallback: AtomicityFallback) {

@@ -15,11 +15,7 @@ extension Coordination {
         _ id: UInt64, _ reply: [UInt8], from node: NodeNumber, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if injected(.takesEarlierAttemptsReply), !forwarding.requests.holds(id),
-            let doubt = doubts.numbers.first
-        {
-            return noteVerdict(.array([Reply(betweenNodes: reply)]), on: doubt, &store, &context)
-        }
+        if injected(.takesEarlierAttemptsReply), resolveByLateReply(id, reply, &context) { return }
         guard
             let lane = forwarding.finishForward(id, reply, from: node, &queues, &replies, &context)
         else { return }
@@ -52,7 +48,8 @@ extension Coordination {
                 stalledPeers.probe(
                     attempt.node, about: queues[forward.entry].command.request.key, &context)
             }
-            guard !abandonRead(number, forward, &store, &context), isSlow,
+            guard !abandonRead(number, forward, &store, &context),
+                isSlow || queues[forward.entry].command.request.continuesBranch,
                 stalledPeers.contains(attempt.node)
             else { continue }
             if forward.ticket != nil {
@@ -120,10 +117,22 @@ extension Coordination {
         guard request.opensBranch else {
             return failForward(number, at: node, nil, &store, &context)
         }
-        // That node may yet open a branch, so the transaction needs a new ID.
+        // That node may yet open a branch, so it gets the release, and the transaction a new ID.
+        forwarding.branchHosts.expect(request, at: node)
         var reply: [UInt8] = []
         ReplyEncoder.betweenNodes.encode(TransactionStep.lost, into: &reply)
         finishForward(number, reply, from: node, &store, &context)
     }
 
+}
+
+// MARK: Injected bugs
+extension Coordination {
+    private mutating func resolveByLateReply(
+        _ id: UInt64, _ reply: [UInt8], _ context: inout ShardContext
+    ) -> Bool {
+        guard !forwarding.requests.holds(id), let doubt = doubts.numbers.first else { return false }
+        notices.post(.verdict(doubt, .array([Reply(betweenNodes: reply)])), &context)
+        return true
+    }
 }

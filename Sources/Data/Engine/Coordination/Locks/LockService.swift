@@ -242,7 +242,8 @@ struct LockService: Sendable {
             noteCommit(of: id, on: key, &context)
         }
     }
-    /// The transaction's write is stored here. Its coordinator sends no release to a replica that has had the intent.
+    /// The transaction's write is stored here. Its coordinator sends no release to a replica that
+    /// has had the intent.
     mutating func noteCommit(of id: TransactionID, on key: ObjectKey, _ context: inout ShardContext)
     {
         if let owner = keyLocks.owner(

@@ -37,9 +37,7 @@ struct BranchHosts: Sendable {
         guard let step = request.operation.transactionStep else { return }
         switch step.kind {
         case .begin:
-            guard case .success = StepResult.Begin.decode(reply) else { return }
-            if hosts.count >= Self.countMax { hosts.removeAll() }
-            hosts[Name(key: request.key, id: step.id)] = node
+            if case .success = StepResult.Begin.decode(reply) { expect(request, at: node) }
         case .commit: if case .success = StepResult.Commit.decode(reply) { forget(request) }
         case .release: forget(request)
         case .run:
@@ -49,6 +47,12 @@ struct BranchHosts: Sendable {
         }
     }
 
+    /// The node has opened the branch of this `begin`, or may yet.
+    mutating func expect(_ begin: Request, at node: NodeNumber) {
+        guard let id = begin.operation.transactionStep?.id else { return }
+        if hosts.count >= Self.countMax { hosts.removeAll() }
+        hosts[Name(key: begin.key, id: id)] = node
+    }
     mutating func forget(_ request: Request) {
         guard host(for: request) != nil, let step = request.operation.transactionStep else {
             return

@@ -2,6 +2,7 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletObjects
+internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
 internal import MartletRecords
@@ -65,11 +66,13 @@ extension Coordination {
         let request = command.request
         guard let step = request.operation.transactionStep, case .commit(let record) = step.kind
         else {
-            var reply = TransactionStep.lost
-            if case .release = request.operation.transactionStep?.kind {
-                reply = StepResult.Release.noBranch.reply
+            guard let step = request.operation.transactionStep, case .release = step.kind else {
+                return replies.respond(to: request.origin, TransactionStep.lost, &context)
             }
-            return replies.respond(to: request.origin, reply, &context)
+            // Its driver may have given up a `begin` that has run meanwhile, or still waits.
+            if takeStep(request, &store, &context) { return }
+            notices.post(.claimEnded(step.id, request.key), &context)
+            return replies.respond(to: request.origin, StepResult.Release.noBranch.reply, &context)
         }
         if let index = participant.branches.index(of: request.key, step.id),
             participant.branches[at: index].commitsByProposal
@@ -154,9 +157,10 @@ extension Coordination {
     }
 
     /// Another transaction has asked for the key. Those that may not wait for it, but are waiting,
-    /// give up: it may be ahead of them at another replica.
+    /// give up: it may be ahead of them at another replica. So does one that has `ended`.
     mutating func rejectBusySteps(
-        on key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+        on key: ObjectKey, ended: TransactionID? = nil, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
         guard let queue = queues.queue(of: key) else { return }
         if case .reading(let id) = queues[queue].state { reads.noteTransaction(beside: id) }
@@ -170,7 +174,9 @@ extension Coordination {
         }
         for lane in lanes {
             for id in queues.commands(in: lane)
-            where locks.isBusy(queues[id].command.request, &logs) {
+            where ended.map({ queues[id].command.request.claim?.id == $0 })
+                ?? locks.isBusy(queues[id].command.request, &logs)
+            {
                 replies.respond(to: dequeue(id).request.origin, TransactionStep.busy, &context)
             }
             if queues[lane].commands.count == 0 { queues.close(lane) }

@@ -274,7 +274,8 @@ struct QuorumWrites: Sendable {
             round.hasNotices = false
             return replicate(round, of: nil, unreached, &replies, &store, &context)
         }
-        // Either nobody is likely to wait for them, or rounds follow each other and show the intent.
+        // Either nobody is likely to wait for them, or rounds follow each other and show the
+        // intent.
         let isDeferrable = chosen.isDirect || chosen.intent != nil
         // Also those that have yet to respond, which may only be waiting for their disks.
         (hasBallot ? peers : PlaceSet()).each {

@@ -25,6 +25,13 @@ extension PendingCommand {
                 : (lock.need == .behindLock || request.locksKey) && replicas.canLock
         }
     }
+    /// Whether it would read a majority without a lock, while this replica awaits a notice.
+    @inline(__always)
+    func passesIntent(of acceptor: borrowing Acceptor, _ replicas: ReplicaSet) -> Bool {
+        if injected(.readsPassIntents) { return false }
+        return !acceptor.isEmpty && !needsLock(replicas) && request.readsMajority(of: replicas)
+            && request.operation.readsReplicas && acceptor[request.key]?.isOverdue == false
+    }
     /// Whether it has read every write that was acknowledged before it began. Anything that its own
     /// write does not supersede is then a later write.
     @inline(__always)

@@ -86,7 +86,8 @@ struct WriteRound: InFlight {
 
     /// The round whose locks the replicas release as they merge it; 0 for none.
     var lockRound: UInt64 = 0
-    /// Whether its acceptors have got notices in place of the write, since their intents are its quorum.
+    /// Whether its acceptors have got notices in place of the write, since their intents are its
+    /// quorum.
     var hasNotices = false
     /// See `ReplicaStore.snapshotForHint`.
     var whole: ObjectSnapshot?

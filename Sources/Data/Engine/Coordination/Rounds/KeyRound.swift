@@ -131,7 +131,8 @@ struct KeyRound: Sendable {
         plan.needsBallot && ballot.isZero && places != replicas.ownPlace
     }
 
-    /// Rule 3: whether the coordinator's own intent is chosen, since enough grants have shown it too.
+    /// Rule 3: whether the coordinator's own intent is chosen, since enough grants have shown it
+    /// too.
     func provesChosen(_ own: Ballot) -> Bool {
         if injected(.learnsFromMinority) { return true }
         return own == intent?.ballot && replicas.holders == replicas.primaries

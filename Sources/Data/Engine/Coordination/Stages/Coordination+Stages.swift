@@ -329,11 +329,7 @@ extension Coordination {
             return .done
         }
         invariant(
-            store.acceptor.isEmpty || injected(.readsPassIntents) || command.needsLock(replicas)
-                || !command.request.readsMajority(of: replicas)
-                || !command.request.operation.readsReplicas
-                || store.acceptor[command.request.key]?.isOverdue != false,
-            "rule 7: a read passes its coordinator's intent")
+            !command.passesIntent(of: store.acceptor, replicas), "rule 7: a read passes an intent")
         if !stalledPeers.isEmpty, command.awaitsStalledReplica(of: replicas, context) {
             return .wait(.retry)
         }

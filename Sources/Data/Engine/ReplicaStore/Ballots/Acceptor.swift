@@ -96,7 +96,8 @@ struct Acceptor: Sendable {
 
     /// Whether the key's locks wait, in which case `settled` names it later.
     ///
-    /// A grant shows the intent, and so has to wait until that is stored. It also waits for the notice if showing the record, or adopting it, would cost more.
+    /// A grant shows the intent, and so has to wait until that is stored. It also waits for the
+    /// notice if showing the record, or adopting it, would cost more.
     mutating func delaysGrants(on key: ObjectKey, _ context: borrowing ShardContext) -> Bool {
         guard let intent = self[key] else { return false }
         if !intent.isOverdue,
@@ -193,7 +194,8 @@ struct Acceptor: Sendable {
 
     // MARK: Closing
 
-    /// What to merge if the key's intent has this ballot. Moving the contents out spares their copy.
+    /// What to merge if the key's intent has this ballot. Moving the contents out spares their
+    /// copy.
     @inline(__always)
     mutating func takeContents(at ballot: Ballot, of key: ObjectKey) -> (
         contents: Contents?, record: [UInt8], proposer: NodeNumber

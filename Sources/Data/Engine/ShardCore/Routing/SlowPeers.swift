@@ -72,7 +72,8 @@ extension ShardContext {
     @inline(__always) var hasSlowDisk: Bool {
         settings.acknowledgesDurable && disk.latencyNs >= SlowPeers.slowNs
     }
-    /// The holders that serve and are not slow, if they are a majority. Nothing needs to wait for the others then.
+    /// The holders that serve and are not slow, if they are a majority. Nothing needs to wait for
+    /// the others then.
     func quickMajority(of replicas: ReplicaSet) -> PlaceSet? {
         let peers = routing.peers(in: replicas, asFitAs: .serving).subtracting(
             slowPlaces(of: replicas))
