@@ -51,6 +51,21 @@ import Testing
         votes.noteFailure(at: 3, refusal)
         #expect(votes.verdict == (isChosen ? .chosen : .open))
     }
+
+    @Test func `a sole new primary chooses alone once the leaver has dropped the partition`() {
+        let (leaver, own) = (NodeNumber(rawValue: 3), NodeNumber(rawValue: 4))
+        let partition = PartitionID(rawValue: 0)
+        let transfer = Transfer(
+            partition: partition, newcomer: own, leaver: leaver, stage: .serving, since: 1)
+        let replicas = ReplicaSet(
+            of: partition, in: Partitioning(count: 64),
+            .init(primaries: [own], fallbacks: [], transfer: transfer, remote: nil),
+            by: PlacementView(epoch: 1, fence: 1), for: own, isUnverified: false)
+        var round = KeyRound(directAt: Ballot(counter: 1, node: own), among: replicas)
+        #expect(round.apply(.drafted(needsLock: false, storesOwn: false)) == .none)
+        #expect(round.apply(.asked(PlaceSet(1))) == .none)
+        #expect(round.apply(.failed(at: 1, .notReplica)) == .chosen)
+    }
 }
 
 extension Votes {

@@ -35,6 +35,8 @@ struct StagedObject: Sendable {
     }
 
     var isCorrupt: Bool { base.isCorrupt || entry.object.isCorrupt }
+    /// Whether its writes create or delete the key, which `DBSIZE` shows without a read.
+    var changesExistence: Bool { base.hasValue != entry.object.hasValue }
 
     /// Makes the record of another proposal its own. Returns false if that is corrupt.
     mutating func adopt(_ other: [UInt8], at ballot: Ballot, in scope: UInt8) -> Bool {

@@ -31,7 +31,9 @@ final class DatabaseFlush {
 
     private var consistency: ConsistencyOverride {
         var wanted = session.options.quorums.wanted
-        if usesAllReplicas { (wanted.quorums.r, wanted.quorums.w) = (.all, .all) }
+        if usesAllReplicas {
+            (wanted.quorums.r, wanted.quorums.w, wanted.failsFast) = (.all, .all, true)
+        }
         return wanted
     }
 

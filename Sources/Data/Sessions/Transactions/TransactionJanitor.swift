@@ -42,6 +42,8 @@ final class TransactionJanitor {
     /// .max while the sweep is in flight, and nil after it.
     private var sweepDueNs: UInt64?
     private var sweepFailures: UInt64 = 0
+    /// The requests that the sweep has to repeat; nil before its first attempt.
+    private var sweepRest: [KeyRequest]?
     private var holdsClients = false
 
     init(_ desk: ClientDesk, _ start: ClientDesk.ProcessStart) {
@@ -155,11 +157,13 @@ final class TransactionJanitor {
     private func sweep() {
         sweepDueNs = .max
         let topology = desk.host.topology
-        sendAll(
-            topology.members.flatMap {
+        let requests =
+            sweepRest
+            ?? topology.members.flatMap {
                 TransactionDecision.list(of: $0.number, usesLogs: topology.linearizable.isUsed)
             }
-        ) { [self] lists, failed in
+        sendAll(requests) { [self] lists, failed in
+            sweepRest = failed.map(\.request)
             // Nodes that have restarted together must not keep overloading each other in step.
             sweepFailures += 1
             sweepDueNs =

@@ -48,7 +48,14 @@ final class BoundChecker: Checker {
         if count > most { scene.fail(self, "\(node.name): \(count) \(what), bound \(most)") }
     }
 
+    private func isVerified(_ node: Machine) -> Bool {
+        (node.process?.shards ?? []).allSatisfy { $0.plane.readUnverifiedCount() == 0 }
+    }
+
     private func checkLeaks(_ scene: Scene) {
+        // Without trees a copied disk stays unverified, and the janitor's sweep retries for ever.
+        guard scene.cluster.options.comparesTrees || scene.cluster.nodes.allSatisfy(isVerified)
+        else { return scene.excuse(self, .unverifiedReplica) }
         for node in scene.cluster.nodes {
             for shard in node.process?.shards ?? [] {
                 for part in shard.plane.leftovers {

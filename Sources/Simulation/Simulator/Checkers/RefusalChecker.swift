@@ -47,12 +47,14 @@ final class RefusalChecker: Checker {
         let asked = operation.consistency
         let counts = scene.cluster.epochs.replicaCounts(of: operation.key, since: operation)
         let isRead = operation.name == "GET" || operation.name == "DGET"
-        // A write of an `ordered` key can need a majority whatever it asks for.
+        // A write of an `ordered` key can need a majority whatever it asks for. So can a read of at
+        // least a majority, which may lock the key or share a proposal.
         let isOrdered = scene.cluster.epochs.topologies(since: operation).contains {
             $0.mode(of: operation.key.bytes, otherwise: scene.cluster.options.mode)
                 == .ordered
         }
-        let majorities = isOrdered && !isRead && !ofPrimaries ? counts.map { $0 / 2 + 1 } : []
+        let needing = counts.filter { !isRead || 2 * asked.bounded(by: $0).r > $0 }
+        let majorities = isOrdered && !ofPrimaries ? needing.map { $0 / 2 + 1 } : []
         return majorities
             + ([asked] + counts.map(asked.bounded)).flatMap { numbers in
                 ofPrimaries

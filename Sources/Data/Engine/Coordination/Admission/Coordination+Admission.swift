@@ -10,7 +10,6 @@ internal import MartletReplication
 
 /// The conditions for running a command: bounds, barriers, turns and probes.
 extension Coordination {
-
     /// Commands without a reply, wherever they are.
     @inline(__always)
     var commandCount: Int {
@@ -39,12 +38,6 @@ extension Coordination {
         guard isFull else { return false }
         return !request.endsTransaction || commandCount >= 2 * limits.count
             || writes.bytes + writes.remote.bytes >= limits.bytes
-    }
-
-    /// The reply to a linearizable read is held until a quorum has confirmed the leader.
-    @inline(never)
-    static func mayAnswerAtOnce(_ request: Request, _ context: inout ShardContext) -> Bool {
-        request.operation.kind == .read && !context.routing.access(to: request.key).isLogged
     }
 
     /// Whether a command may be queued. The count alone bounds small values, so that large ones

@@ -11,7 +11,6 @@ internal import MartletRecords
 ///
 /// A deadline only answers the client: a command that is given up takes effect once, or never.
 extension Coordination {
-
     /// Asks about the doubts, and answers the commands that have waited long enough.
     mutating func reviewDoubts(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         for number in doubts.numbers {
@@ -140,5 +139,4 @@ extension Coordination {
             releaseReceipts(of: command.request.key, &store, &context)
         }
     }
-
 }

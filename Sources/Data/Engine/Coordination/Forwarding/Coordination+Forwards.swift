@@ -123,7 +123,6 @@ extension Coordination {
         ReplyEncoder.betweenNodes.encode(TransactionStep.lost, into: &reply)
         finishForward(number, reply, from: node, &store, &context)
     }
-
 }
 
 // MARK: Injected bugs

@@ -63,7 +63,7 @@ extension Coordination {
     mutating func submit(
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
-        if isFull(for: request), !Self.mayAnswerAtOnce(request, &context) {
+        if isFull(for: request), !request.mayBeAnsweredAtOnce(&context) {
             return rejectAsFull(request, &context)
         }
         if !hasRoomToWait { request.consistency.stallMs = 0 }
@@ -244,7 +244,6 @@ extension Coordination {
         queues.park(lane, .key)
         return true
     }
-
 }
 
 // MARK: Injected bugs

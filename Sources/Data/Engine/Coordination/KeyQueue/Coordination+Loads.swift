@@ -6,7 +6,6 @@ internal import MartletRecords
 
 /// Resuming what has waited for the store: see `StoreWaiters`.
 extension Coordination {
-
     /// A large collection is being loaded. Its commands get the time that this takes, and the other
     /// replicas are asked about the key, so that they load it meanwhile and not afterwards.
     mutating func noteAssembly(of key: ObjectKey, cellCount: Int, _ context: inout ShardContext) {

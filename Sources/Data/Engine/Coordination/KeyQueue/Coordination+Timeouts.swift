@@ -215,5 +215,4 @@ extension Coordination {
         let size = handle.map { store.size(of: $0, isPassSpent: false) } ?? 0
         return (request.operation.workload(onValueOf: size), handle != nil)
     }
-
 }

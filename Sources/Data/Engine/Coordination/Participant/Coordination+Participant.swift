@@ -208,5 +208,4 @@ extension Coordination {
         participant.endAll(where: { $0.id == id }, &locks, &store, &context)
         locks.noteRecovered(id, &context)
     }
-
 }

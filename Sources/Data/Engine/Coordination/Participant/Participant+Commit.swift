@@ -69,7 +69,7 @@ extension Participant {
         let write = StoredWrite(
             record: record, reply: reply, needs: needs, size: size, unreached: unreached,
             isChosen: isChosen,
-            isDeferrable: branch?.round.isDirect == true
+            isDeferrable: branch?.round.isDirect == true && branch?.staged.changesExistence == false
                 && branch?.isAcknowledgedByIntents(request) == true,
             lockRound: stored == nil ? 0 : branch?.round.id ?? 0)
         writes.send(write, for: command, handle, replicas, &replies, &store, &context)

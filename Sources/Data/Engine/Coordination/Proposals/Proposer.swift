@@ -202,7 +202,8 @@ struct Proposer: Sendable {
             proposal.commit(record, &replies, &store, &context)
         else { return abandon(proposal, &writes, &replies, &store, &context) }
         writes.noteChosen(
-            proposal.id, by: proposal.round, proposal.handle, &replies, &store, &context)
+            proposal.id, by: proposal.round, changesExistence: proposal.staged.changesExistence,
+            proposal.handle, &replies, &store, &context)
         return end(proposal, isChosen: true, &store)
     }
 

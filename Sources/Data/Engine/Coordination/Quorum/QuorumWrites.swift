@@ -253,7 +253,8 @@ struct QuorumWrites: Sendable {
 
     /// The proposal is chosen and stored here, so the other replicas get an ordinary write.
     mutating func noteChosen(
-        _ id: UInt64, by chosen: KeyRound, _ handle: CacheHandle, _ replies: inout Replies,
+        _ id: UInt64, by chosen: KeyRound, changesExistence: Bool, _ handle: CacheHandle,
+        _ replies: inout Replies,
         _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         let (votes, replicas) = (chosen.votes, chosen.replicas)
@@ -276,7 +277,7 @@ struct QuorumWrites: Sendable {
         }
         // Either nobody is likely to wait for them, or rounds follow each other and show the
         // intent.
-        let isDeferrable = chosen.isDirect || chosen.intent != nil
+        let isDeferrable = !changesExistence && (chosen.isDirect || chosen.intent != nil)
         // Also those that have yet to respond, which may only be waiting for their disks.
         (hasBallot ? peers : PlaceSet()).each {
             context.send(

@@ -9,6 +9,20 @@ internal import MartletReplication
 
 /// Checks that answer a command if it must not be carried out.
 extension Replies {
+    /// Rejects a recovery for which this node cannot take the locks of a majority.
+    @inline(never)
+    mutating func rejectRecovery(
+        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
+    ) -> Bool {
+        guard !context.usesMajorities(replicas) else { return false }
+        if replicas.isHeldHere, !replicas.canLock {
+            respond(to: request.origin, .array([CoordinationError.abandoned]), &context)
+        } else {
+            rejectForQuorum(request.origin, CoordinationError.noMajority, &context)
+        }
+        return true
+    }
+
     /// Rejects a write whose forwarder has stopped waiting, or which cannot reach its quorum.
     @inline(__always)
     mutating func rejectWrite(

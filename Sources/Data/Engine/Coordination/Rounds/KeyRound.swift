@@ -242,7 +242,7 @@ struct KeyRound: Sendable {
         case .lacksOwn: return .storeOwn
         case .chosen:
             invariant(
-                votes.isStored || replicas.isMajority(replicas.ownPlace),
+                votes.isStored || votes.needsNoPeer,
                 "rule 3: a proposal is chosen that no peer has accepted")
             state = .idle
             return .chosen

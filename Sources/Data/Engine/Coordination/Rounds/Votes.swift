@@ -57,6 +57,9 @@ struct Votes: Sendable {
     /// Whether it is chosen without taking the coordinator's acceptance for granted.
     var isChosenByOthers: Bool { isMajority(accepted) }
 
+    /// Whether the coordinator is a majority by itself, as a sole primary is once a move has ended.
+    var needsNoPeer: Bool { isMajority(replicas.ownPlace) }
+
     /// Whether some replica is known to have its record.
     var isStored: Bool { !accepted.isEmpty || hasSpread }
 

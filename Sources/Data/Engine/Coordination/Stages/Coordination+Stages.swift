@@ -242,7 +242,7 @@ extension Coordination {
             return step
         }
         if command.request.isRecovery {
-            return recoverWithoutRound(command.request, replicas, &context)
+            return replies.rejectRecovery(command.request, replicas, &context) ? .done : nil
         }
         if !store.acceptor.isEmpty,
             let step = awaitIntent(command, handle, replicas, &store, &context)
@@ -251,20 +251,6 @@ extension Coordination {
         }
         guard !replies.failedWrites.isEmpty else { return nil }
         return probeQuorum(before: command, handle, replicas, &store, &context)
-    }
-
-    /// A recovery needs the locks of a majority. Nil if this node can take them.
-    @inline(never)
-    private mutating func recoverWithoutRound(
-        _ request: Request, _ replicas: ReplicaSet, _ context: inout ShardContext
-    ) -> Step? {
-        guard !context.usesMajorities(replicas) else { return nil }
-        if replicas.isHeldHere, !replicas.canLock {
-            replies.respond(to: request.origin, .array([CoordinationError.abandoned]), &context)
-        } else {
-            replies.rejectForQuorum(request.origin, CoordinationError.noMajority, &context)
-        }
-        return .done
     }
 
     /// Rule 7. Nil unless this replica's own intent holds the command up.

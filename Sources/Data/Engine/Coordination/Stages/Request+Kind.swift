@@ -151,3 +151,11 @@ extension Consistency {
         self = replaced(by: quorums)
     }
 }
+
+extension Request {
+    /// The reply to a linearizable read is held until a quorum has confirmed the leader.
+    @inline(never)
+    func mayBeAnsweredAtOnce(_ context: inout ShardContext) -> Bool {
+        operation.kind == .read && !context.routing.access(to: key).isLogged
+    }
+}
