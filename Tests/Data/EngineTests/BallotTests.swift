@@ -239,9 +239,11 @@ private enum CounterExamples {
         }
     }
 
-    @Test(arguments: [false, true])
-    func `a pop outlasts its deadline, and takes one element`(wasAccepted: Bool) throws {
-        let stage = try StagedCluster()
+    /// With room for one command, the doubt fills the shard.
+    @Test(arguments: [false, true], [nil, 1])
+    func `a pop outlasts its deadline, and takes one element`(wasAccepted: Bool, room: Int?) throws
+    {
+        let stage = try StagedCluster(inFlightMax: room)
         try stage.send("RPUSH k a b", at: 1)
         let (client, _) = try stage.sendUntilProposed("LPOP k", at: 1)
         stage.hold(from: [2, 3], to: [1])

@@ -32,10 +32,11 @@ extension Coordination {
     }
 
     /// The commands that fill a shard may be waiting for a transaction's locks. So the steps of
-    /// transactions that hold locks have as much room again.
+    /// transactions that hold locks have as much room again. A doubt's request uses the doubt's.
     @inline(__always)
     func isFull(for request: Request) -> Bool {
         guard isFull else { return false }
+        if case .recovery(1...) = request.origin { return false }
         return !request.endsTransaction || commandCount >= 2 * limits.count
             || writes.bytes + writes.remote.bytes >= limits.bytes
     }

@@ -63,12 +63,12 @@ extension Coordination {
     mutating func submit(
         _ request: consuming Request, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
+        request.classify(&context)
         if isFull(for: request), !request.mayBeAnsweredAtOnce(&context) {
             return rejectAsFull(request, &context)
         }
         if !hasRoomToWait { request.consistency.stallMs = 0 }
         lastSequence += 1
-        request.classify(&context)
         start(
             PendingCommand(
                 request: request, arrivedNs: context.now.monotonicNs, sequence: lastSequence),
