@@ -53,6 +53,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case choosesByOneAcceptance, proposesWithoutOwnLock, proposesWithoutLocks
     case repeatsDoubtfulProposals, reusesDoubtfulDots, unverifiedReplicaAccepts
     case fallsBackWhenSlow, keepsNoReceipts, ignoresReleases
+    case hostIgnoresReceipts, hostsPastFlush, confirmsHeldEpoch
     case proposesAfterReads
     case mergesOnAcceptance, ignoresPromises, forgetsPromises, skipsAdoption, readsPassIntents
     case directBesideIntent, retryRepliesAtOnce, forgetsAcceptances, keepsStaleGrants

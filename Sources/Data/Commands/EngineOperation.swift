@@ -1,7 +1,7 @@
 public import MartletCausality
 internal import MartletEssentials
 internal import MartletObjects
-internal import MartletRESP
+public import MartletRESP
 
 /// The operations that the engine evaluates itself, because they need more than a key's value.
 public enum EngineOperation: Sendable, Equatable {
@@ -21,6 +21,9 @@ public enum EngineOperation: Sendable, Equatable {
     /// `FENCE`: the key's fencing token, if it has this value.
     indirect case fencingToken(ifEqual: [UInt8]?)
     case step(TransactionStep)
+    /// See `ForwardedTransaction`.
+    case transaction
+    indirect case receipt(Reply, of: UInt64)
     /// A forwarded `OptimisticRead`.
     indirect case optimisticRead(Operation, sinceNs: UInt64)
 }

@@ -33,6 +33,8 @@ struct KeyOperation: Sendable {
         static let mayBeRedundant = Traits(rawValue: 1 << 10)
         /// Its key's spec says that it removes data from the value, as a pop does.
         static let removesData = Traits(rawValue: 1 << 11)
+        /// It is a `ForwardedTransaction`.
+        static let isTransaction = Traits(rawValue: 1 << 12)
     }
 
     let kind: Operation.Kind

@@ -156,6 +156,9 @@ public enum Operation: Sendable, Equatable {
     /// See `KeyOperation.Traits.removesData`.
     public var removesData: Bool { traits.contains(.removesData) }
 
+    /// Whether it is a `ForwardedTransaction`.
+    public var isTransaction: Bool { traits.contains(.isTransaction) }
+
     /// Nil for any other operation.
     public var transactionStep: TransactionStep? {
         if case .step(let step) = self { step } else { nil }

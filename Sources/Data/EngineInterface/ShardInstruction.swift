@@ -15,6 +15,8 @@ public enum ShardInstruction: Sendable {
     case transactionRecovered(TransactionID, Recovery)
     /// The transaction is still running, and keeps its locks for this long from now.
     case leaseRenewed(TransactionID, ms: UInt32)
+    /// The reply to the `ForwardedTransaction` with this number.
+    indirect case transactionEnded(UInt64, Reply)
     /// The reply to a block that a node of release 0.4.0 has forwarded.
     indirect case forwardedBlockEnded(Request.Origin, Reply)
     /// Whether writes are paused for a backup, which waits until all replicas have applied them.

@@ -118,6 +118,14 @@ extension Object {
         try self.init(decoding: bytes, at: bytes.indices)
     }
 
+    /// The same for a record that may be a later state of `known`, whose cells it then need not
+    /// decode again.
+    public init(decoding bytes: [UInt8], after known: borrowing Object) throws(DecodingError) {
+        try self.init(
+            decoding: bytes, at: bytes.indices, allowsOutline: false,
+            known: known.collections.map { ($0, known.context) })
+    }
+
     /// Reads the record that lies at `range`.
     public init(decoding bytes: [UInt8], at range: Range<Int>) throws(DecodingError) {
         try self.init(decoding: bytes, at: range, allowsOutline: false)
@@ -137,7 +145,7 @@ extension Object {
 
     init(
         decoding bytes: [UInt8], at range: Range<Int>, allowsOutline: Bool,
-        skipsStrings: Bool = false
+        skipsStrings: Bool = false, known: (collections: Collections, context: CausalContext)? = nil
     ) throws(DecodingError) {
         var reader = try ByteReader(checking: bytes, in: range)
         let version = try reader.readByte()
@@ -165,7 +173,8 @@ extension Object {
         self.versions = versions
         if hasCollections {
             collections = try Collections(
-                from: &reader, of: bytes, within: context, isOutline: isOutline)
+                from: &reader, of: bytes, within: context, isOutline: isOutline,
+                known: known.flatMap { context.includes($0.context) ? $0.collections : nil })
         }
         try reader.finish()
         guard deadlineMsAny == (type & Self.deadlineFlag != 0) else {

@@ -145,7 +145,7 @@ import Testing
             cluster.addNode()
             cluster.governance.join(4, at: 1)
         case .split: cluster.governance.propose(.split(partitions: 128), at: 1)
-        case .flush: try stage.send("FLUSHALL", at: 2)
+        case .flush: cluster.governance.flush(at: 2)
         }
         cluster.wait(ms: 20)
         for envelope in late { cluster.mail.planArrival(envelope) }

@@ -10,7 +10,10 @@ import Testing
     @Test(arguments: [(size: 4 << 20, isRestarted: false), (size: 100, isRestarted: true)])
     func `only a large transaction waits for it`(size: Int, isRestarted: Bool) throws {
         let stage = try StagedCluster(nodes: 5)
-        let keys = stage.test.keys { !$0.contains(1) }.prefix(2)
+        // The first key's home lacks the second, so the transaction is not forwarded whole.
+        let first = stage.test.keys { !$0.contains(1) }[0]
+        let home = stage.test.replicas(first)[0]
+        let keys = [first, stage.test.keys { !$0.contains(1) && !$0.contains(home) }[0]]
         let value = [UInt8](repeating: 7, count: size)
         let client = try #require(stage.cluster.connect(to: 1, loop: 0, isObserved: false))
         stage.hold(from: stage.nodes, to: stage.nodes)

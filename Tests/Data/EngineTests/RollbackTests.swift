@@ -520,4 +520,27 @@ import Testing
         cluster.wait(ms: 3000)
         #expect(reads.allSatisfy { cluster.clients[$0].reply?.isError == true })
     }
+
+    /// The other members have promised to hold writes for a change of an empty cluster's placement.
+    /// So has node 3, but its directory is from before that.
+    @Test func `a restored member takes no write while the others hold theirs`() throws {
+        func acknowledged() throws -> [Int] {
+            let cluster = try makeCluster(nodes: 3) { $0.n = 1 }
+            let disk = backUp(3, cluster)
+            let key = try #require(
+                Self.keys.first { cluster.replicas(of: ObjectKey(Array($0.utf8))) == [3] })
+            cluster.crash(3, losesPower: false)
+            cluster.putBack(3, to: disk)
+            return [true, false].map { areHeld in
+                for node in [1, 2] { cluster.post(.writesHeld(areHeld), to: node, shard: 0) }
+                if areHeld { cluster.start(3) }
+                cluster.wait(ms: 3000)
+                let number = cluster.submit("SET \(key) v", at: 3)
+                cluster.wait(ms: 1500)
+                return cluster.clients[number].reply == .ok ? 1 : 0
+            }
+        }
+        #expect(try acknowledged() == [0, 1])
+        #expect(try injecting(.confirmsHeldEpoch, acknowledged) == [1, 1])
+    }
 }

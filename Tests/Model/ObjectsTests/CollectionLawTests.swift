@@ -68,6 +68,48 @@ struct CollectionLawTests {
         }
     }
 
+    @Test func `a record is decoded alike after any other state of its key`() throws {
+        var reusedCount = 0
+        for seed in 200..<UInt64(232) {
+            let sent = try Network(seed: seed, steps: 60).sent
+            let states = try sent.map { try Object(decoding: $0) }
+            for (record, expected) in zip(sent, states) {
+                for known in states {
+                    let object = try Object(decoding: record, after: known)
+                    #expect(
+                        object.encoded() == record && object.fingerprint == expected.fingerprint,
+                        "seed \(seed)")
+                    #expect(
+                        object.payloadSize == expected.payloadSize
+                            && object.latestStamp == expected.latestStamp, "seed \(seed)")
+                    #expect(
+                        object.view(nowMs: 1_060)?.value == expected.view(nowMs: 1_060)?.value,
+                        "seed \(seed)")
+                    if expected.cellCount > 1, expected.context.includes(known.context) {
+                        reusedCount += 1
+                    }
+                }
+            }
+        }
+        #expect(reusedCount > 1000)
+    }
+
+    @Test func `a changed cell is validated although the others are known`() throws {
+        var site = Site(1)
+        for field in 0..<8 { site.set("field\(field)", "old") }
+        let known = site.object
+        site.set("field3", "new")
+        let record = site.object.encoded()
+        for index in 0..<record.count - 4 {
+            var changed = Array(record.dropLast(4))
+            changed[index] ^= 0x11
+            changed.appendLittleEndian(UInt32(truncatingIfNeeded: xxh3(changed)))
+            #expect(
+                (try? Object(decoding: changed, after: known))?.encoded()
+                    == (try? Object(decoding: changed))?.encoded())
+        }
+    }
+
     @Test func `replicas converge after loss, duplication and reordering`() throws {
         for seed in 100..<UInt64(124) {
             let network = try Network(seed: seed, steps: 50)

@@ -6,7 +6,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from . import kvrocks, rivals, servers
+from . import defaults_synced, kvrocks, rivals, servers
 from . import report as reports
 
 # The older parts of tools/bench have no type annotations.
@@ -28,18 +28,20 @@ FIGURES: dict[str, Callable[[Untyped], Untyped]] = {
 Rounds = dict[str, list[list[float]]]
 
 
-def start_redis(programs: Untyped) -> Untyped:
+def start_redis(programs: Untyped, name: str = "Redis", program: str | None = None) -> Untyped:
     """A primary with two asynchronous replicas. Clients use the primary; all CPU time counts."""
-    primary = programs.start_redis("--appendfsync", "always", "--repl-diskless-sync-delay", 0)
+    primary = programs.start_redis(
+        "--appendfsync", "always", "--repl-diskless-sync-delay", 0, program=program)
     [(host, port)] = primary.addresses
     for _ in range(2):
-        replica = programs.start_redis("--appendfsync", "always", "--replicaof", host, port)
+        replica = programs.start_redis(
+            "--appendfsync", "always", "--replicaof", host, port, program=program)
         [address], [process] = replica.addresses, replica.processes
         serving.wait_until(
-            process, "Redis",
+            process, name,
             lambda at=address: "master_link_status:up" in serving.command(at, "INFO"))
         primary.processes.append(process)
-    primary.name = "Redis ×3"
+    primary.name = f"{name} ×3"
     return primary
 
 
@@ -69,7 +71,20 @@ def draw(path: Path, names: list[str], figures: dict[str, Rounds]) -> None:
     path.write_bytes(subprocess.check_output(["gnuplot"], input="\n".join(script).encode()))
 
 
-def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
+def compare_synced(programs: Untyped, runner: Untyped, report: Untyped) -> None:
+    kvrocks_program, valkey_program = rivals.find_kvrocks(), rivals.find_valkey()
+    if not kvrocks_program or not valkey_program:
+        report.paragraph("The comparison with `WAITAOF` needs both $KVROCKS and $VALKEY.")
+        return
+    builds = [programs.start_martlet("Martlet ×3", nodes=3)]
+    if other := runner.settings.compared:
+        builds.append(programs.start_martlet("the other build", nodes=3, program=other))
+    defaults_synced.measure(
+        builds, kvrocks.start_replicated(programs, kvrocks_program, rivals.CACHE_MEBIBYTES, True),
+        start_redis(programs, "Valkey", valkey_program), runner.settings, report)
+
+
+def compare_plain(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     systems = [programs.start_martlet("Martlet ×3", nodes=3), start_redis(programs)]
     if program := rivals.find_kvrocks():
         systems.append(kvrocks.start_replicated(programs, program, rivals.CACHE_MEBIBYTES, True))
@@ -84,7 +99,6 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
             name: [list(map(figure, rounds)) for rounds in each] for name, each in results.items()}
         for title, figure in FIGURES.items()}
 
-    report.title("Default settings")
     report.paragraph(
         "Every server syncs each write. Martlet replies when a majority has, and the others when"
         f" their primary has. {runner.settings.connections} connections in a closed loop, 100,000"
@@ -98,3 +112,13 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     if runner.settings.chart:
         del figures["Median latency in ms"]
         draw(runner.settings.chart, names, figures)
+
+
+ROWS = {"plain": compare_plain, "waitaof": compare_synced}
+
+
+def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
+    report.title("Default settings")
+    for name in filter(runner.settings.rows.__contains__, ROWS):
+        ROWS[name](programs, runner, report)
+        programs.stop_all()

@@ -10,14 +10,14 @@ from pathlib import Path
 
 from harness.programs import build
 
-from . import datatypes, machine, rounds, rude, setup
+from . import datatypes, defaults, machine, rounds, rude, setup
 from .report import Report
 from .runner import Runner, Settings
 from .sections import SECTIONS
 from .servers import Programs, StartError
 
 REPOSITORY = Path(__file__).resolve().parents[3]
-ROWS = [*datatypes.ROWS, *rounds.ROWS]
+ROWS = [*datatypes.ROWS, *defaults.ROWS, *rounds.ROWS]
 
 
 class Parser(argparse.ArgumentParser):
@@ -64,7 +64,8 @@ def parse(arguments):
     parser.add_argument(
         "--rows", type=lambda text: text.split(","), default=ROWS, metavar="NAME,...",
         help=f"types: only these ({', '.join(datatypes.ROWS)});"
-        f" rounds: only these ({', '.join(rounds.ROWS)})")
+        f" defaults: only these ({', '.join(defaults.ROWS)});"
+        f" rounds and places: only these ({', '.join(rounds.ROWS)})")
     parser.add_argument(
         "--elements", type=int, metavar="COUNT",
         help="types: the largest collection (10000000; with --quick 100000)")
@@ -73,7 +74,7 @@ def parse(arguments):
         help=f"fairness: only this client; repeatable ({', '.join(rude.ALL)})")
     parser.add_argument(
         "--compare", type=Path, metavar="FILE", 
-        help="single, cluster, replicated, latency, instructions, rounds:"
+        help="defaults, single, cluster, replicated, latency, instructions, rounds, places:"
         " the martlet of another build")
     parser.add_argument(
         "--record", action="store_true",

@@ -21,12 +21,17 @@ def find_kvrocks() -> str | None:
     return None
 
 
-def start_valkey(programs: Untyped) -> Untyped:
-    """None unless it is on PATH, or $VALKEY names it. Its settings are those of Redis."""
+def find_valkey() -> str | None:
+    """None unless it is on PATH, or $VALKEY names it."""
     program = shutil.which(os.environ.get("VALKEY") or "valkey-server")
-    if not program:
+    return program and os.path.abspath(program)
+
+
+def start_valkey(programs: Untyped) -> Untyped:
+    """Its settings are those of Redis."""
+    if not (program := find_valkey()):
         return None
-    system = programs.start_redis(program=os.path.abspath(program))
+    system = programs.start_redis(program=program)
     system.name = "Valkey"
     return system
 

@@ -54,7 +54,7 @@ def latency_ms(client: Client, commands: list[Command], pause_ms: float) -> floa
 
 
 def delays_in_sequence(
-    node: Node, samples: int, delay_ms: float, add_delay: Callable[[], None]
+    client: Client, samples: int, delay_ms: float, add_delay: Callable[[], None]
 ) -> dict[str, float]:
     """By how many delays each operation's latency grows."""
 
@@ -64,40 +64,43 @@ def delays_in_sequence(
             sorted(
                 latency_ms(client, operation.commands(index % KEYS), pause_ms)
                 for index in range(samples))[samples // 10]
-            for operation in OPERATIONS]
+            for operation in client.operations]
 
-    with Client(node) as client:
+    with client:
         client.fill()
         # Also loads the keys of the transactions' decisions.
         latencies(0)
         plain = latencies(5)
         add_delay()
         # Reads are hedged until the node has learned its peers' new latency.
-        client.run(OPERATIONS[0], LEARNING_READS)
+        client.run(client.operations[0], LEARNING_READS)
         delayed = latencies(PAUSE_DELAYS * delay_ms)
     return {
         operation.name: max(0, after - before) / delay_ms
-        for operation, before, after in zip(OPERATIONS, plain, delayed, strict=True)}
+        for operation, before, after in zip(client.operations, plain, delayed, strict=True)}
 
 
-def round_trips(build: Build, samples: int) -> dict[str, float]:
+def round_trips(build: Build, samples: int, kind: type[Client] = Client) -> dict[str, float]:
     library = preloadable(regions.REDIRECT, build.folder)
-    with build.nodes("trips") as nodes, WAN(node.peer_port for node in nodes) as wan:
+    with (
+        build.nodes("trips", kind.NODES, shards=kind.SHARDS) as nodes,
+        WAN(node.peer_port for node in nodes) as wan,
+    ):
         pairs = " ".join(f"{port}:{proxy}" for port, proxy in wan.ports.items())
         for node in nodes:
             node.variables = {"LD_PRELOAD": str(library), "REDIRECT_PORTS": pairs}
         start(nodes)
         return delays_in_sequence(
-            nodes[0], samples, ROUND_TRIP_MS, lambda: wan.set_round_trip(ROUND_TRIP_MS))
+            kind(nodes[0]), samples, ROUND_TRIP_MS, lambda: wan.set_round_trip(ROUND_TRIP_MS))
 
 
-def fsyncs(build: Build, samples: int) -> dict[str, float]:
+def fsyncs(build: Build, samples: int, kind: type[Client] = Client) -> dict[str, float]:
     disk = SlowDisk(build.folder, FSYNC_MS)
-    with build.nodes("fsyncs", wal_sync="always") as nodes:
+    with build.nodes("fsyncs", kind.NODES, shards=kind.SHARDS, wal_sync="always") as nodes:
         for node in nodes:
             node.variables = disk.variables
         start(nodes)
-        return delays_in_sequence(nodes[0], samples, FSYNC_MS, disk.begin)
+        return delays_in_sequence(kind(nodes[0]), samples, FSYNC_MS, disk.begin)
 
 
 def live_bytes(data: Path) -> int:
@@ -230,7 +233,7 @@ class Section:
         self._figures["instructions"] = [
             {name: cost._asdict() for name, cost in costs.items()} for costs in found]
         self._columns["instructions"] = [
-            _beside([f"{costs[each.name].instructions / 1000:,.1f}" for costs in found])
+            beside([f"{costs[each.name].instructions / 1000:,.1f}" for costs in found])
             for each in OPERATIONS]
         for each in OPERATIONS if len(found) > 1 else []:
             ratio = found[0][each.name].instructions / found[1][each.name].instructions
@@ -291,7 +294,7 @@ class Section:
     def _add_sequence(self, what: str, found: Figures, goals: list[int]) -> None:
         self._figures[what] = found
         self._columns[what] = [
-            _beside([f"{figures[each.name]:.1f}" for figures in found]) for each in OPERATIONS]
+            beside([f"{figures[each.name]:.1f}" for figures in found]) for each in OPERATIONS]
         for (name, count), goal in zip(found[0].items(), goals, strict=True):
             self._report.goal(f"{name}: {what}", f"{count:.1f}", f"≤ {goal}", round(count) <= goal)
 
@@ -308,20 +311,20 @@ class Section:
                 print(f"   for callgrind_annotate, {build.name} build: {folder}", file=sys.stderr)
         rows = [
             [name,
-             _beside([f"{costs[name].at_coordinator / 1000:,.1f}" for costs in found]),
-             _beside([f"{costs[name].messages:.1f}" for costs in found]),
-             _beside([f"{costs[name].plain_messages:.1f}" for costs in found])]
+             beside([f"{costs[name].at_coordinator / 1000:,.1f}" for costs in found]),
+             beside([f"{costs[name].messages:.1f}" for costs in found]),
+             beside([f"{costs[name].plain_messages:.1f}" for costs in found])]
             for name in found[0]]
         header = ["", "instructions at the coordinator", "messages", "messages without valgrind"]
         self._tables.append((text, header, rows))
 
     def _add_table(self, text: str, rows: str, unit: str, found: Figures, style: str) -> None:
         self._tables.append((text, [rows, unit], [
-            [name, _beside([format(figures[name], style) for figures in found])]
+            [name, beside([format(figures[name], style) for figures in found])]
             for name in found[0]]))
 
 
-def _beside(cells: list[str]) -> str:
+def beside(cells: list[str]) -> str:
     return cells[0] + "".join(f" ({cell})" for cell in cells[1:])
 
 
@@ -330,15 +333,21 @@ ROWS: dict[str, Callable[[Section], None]] = {
     "disk": Section.disk, "contention": Section.contention, "pipelines": Section.pipelines}
 
 
-def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
-    report.title("Rounds and instructions of ordered commands")
+def builds_of(programs: Untyped, settings: Untyped, section: str) -> list[Build]:
+    """The measured build, and the one of `--compare`."""
+    options = dict(programs.martlet_options)
     builds = [
-        Build(name, program, programs.directory / f"rounds-{name}", dict(programs.martlet_options))
-        for name, program in (("measured", programs.martlet), ("other", runner.settings.compared))
+        Build(name, program, programs.directory / f"{section}-{name}", options)
+        for name, program in (("measured", programs.martlet), ("other", settings.compared))
         if program]
     for build in builds:
         build.folder.mkdir()
-    section = Section(builds, runner.settings, report)
+    return builds
+
+
+def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
+    report.title("Rounds and instructions of ordered commands")
+    section = Section(builds_of(programs, runner.settings, "rounds"), runner.settings, report)
     try:
         for name in filter(runner.settings.rows.__contains__, ROWS):
             began = time.monotonic()

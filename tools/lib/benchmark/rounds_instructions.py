@@ -1,4 +1,4 @@
-"""Part of the `rounds` section: the instructions of three nodes together, counted by valgrind."""
+"""Part of the `rounds` section: the instructions of all nodes together, counted by valgrind."""
 
 import re
 import statistics
@@ -14,7 +14,7 @@ from harness.programs import run
 from . import instructions
 from .costs import MESSAGES
 from .rounds_clock import SlowClock
-from .rounds_operations import KEYS, OPERATIONS, Build, Client, Operation, start
+from .rounds_operations import KEYS, Build, Client, Operation, start
 
 # The older parts of tools/bench have no type annotations.
 Untyped = Any
@@ -31,6 +31,7 @@ IDLE_SECONDS = 1.5
 QUIET_AFTER_SECONDS = 9
 # Reads are cheap, so they need a longer series to outweigh the idle cost.
 READS = 10 * KEYS
+THREAD_CHANGES = "martlet_shard_messages_total"
 
 
 class Cost(NamedTuple):
@@ -40,6 +41,7 @@ class Cost(NamedTuple):
     messages: float
     # The same series without valgrind, and with real clocks.
     plain_messages: float
+    thread_changes: float
 
 
 def length_of(operation: Operation) -> int:
@@ -56,23 +58,29 @@ def messages_sent(nodes: list[Node]) -> float:
 
 def warm_up(client: Client) -> None:
     client.fill()
-    for operation in OPERATIONS:
+    for operation in client.operations:
         client.run(operation)
     client.trim()
 
 
-def plain_messages(build: Build) -> dict[str, float]:
+def plain_messages(build: Build, kind: type[Client]) -> dict[str, tuple[float, float]]:
+    """For each operation, its messages between nodes and between the loops of a node."""
     found = {}
-    with build.nodes("messages") as nodes:
+    with build.nodes("messages", kind.NODES, shards=kind.SHARDS) as nodes:
+
+        def counts() -> tuple[float, float]:
+            return messages_sent(nodes), sum(node.metric(THREAD_CHANGES) for node in nodes)
+
         start(nodes)
-        with Client(nodes[0]) as client:
+        with kind(nodes[0]) as client:
             warm_up(client)
             time.sleep(DECISIONS_SECONDS)
-            for operation in OPERATIONS:
-                before = messages_sent(nodes)
-                client.run(operation, length_of(operation))
+            for operation in client.operations:
+                length, before = length_of(operation), counts()
+                client.run(operation, length)
                 time.sleep(aftermath_of(operation))
-                found[operation.name] = (messages_sent(nodes) - before) / length_of(operation)
+                messages, changes = (new - old for new, old in zip(counts(), before, strict=True))
+                found[operation.name] = (messages / length, changes / length)
     return found
 
 
@@ -140,27 +148,27 @@ def profiles_of(build: Build) -> Path:
     return build.folder / "callgrind"
 
 
-def measure(build: Build, rounds: int) -> dict[str, Cost]:
+def measure(build: Build, rounds: int, kind: type[Client] = Client) -> dict[str, Cost]:
     """The median of the rounds, for one operation."""
-    plain = plain_messages(build)
-    series: dict[str, list[tuple[float, float, float]]] = {each.name: [] for each in OPERATIONS}
+    plain = plain_messages(build, kind)
+    series: dict[str, list[tuple[float, float, float]]] = {name: [] for name in plain}
     clock = SlowClock(build.folder)
     program = counting.readable(build.program, build.folder)
     preloaded = f"{clock.variables['LD_PRELOAD']} {counting.without_preemption(build.folder)}"
-    with build.nodes("instructions", **counting.PATIENT) as nodes:
+    with build.nodes("instructions", kind.NODES, shards=kind.SHARDS, **counting.PATIENT) as nodes:
         for node in nodes:
             node.program, node.launcher = program, counting.Counter.PREFIX
             node.variables = clock.variables | {"LD_PRELOAD": preloaded}
         start(nodes)
         time.sleep(QUIET_AFTER_SECONDS)
         clock.slow_down(SLOWDOWN)
-        with Client(nodes[0]) as client:
+        with kind(nodes[0]) as client:
             warm_up(client)
             meter = Meter(nodes, clock, profiles_of(build))
             meter.let_pass(DECISIONS_SECONDS)
             meter.calibrate()
             for _ in range(rounds):
-                for operation in OPERATIONS:
+                for operation in client.operations:
                     length, before = length_of(operation), messages_sent(nodes)
                     meter.begin()
                     client.run(operation, length)
@@ -172,5 +180,5 @@ def measure(build: Build, rounds: int) -> dict[str, Cost]:
                 client.trim()
     program.unlink()
     return {
-        name: Cost._make([*map(statistics.median, zip(*rows, strict=True)), plain[name]])
+        name: Cost._make([*map(statistics.median, zip(*rows, strict=True)), *plain[name]])
         for name, rows in series.items()}

@@ -72,10 +72,14 @@ OPERATIONS = [
 
 
 class Client(Connection):
-    """Sends one operation at a time to one node."""
+    """Sends one operation at a time to one node of three."""
+
+    NODES = NODES
+    SHARDS = 1
 
     def __init__(self, node: Node) -> None:
         super().__init__((HOST, node.port))
+        self.operations = OPERATIONS
 
     def fill(self) -> None:
         """Writes every key, so that all replicas have it in memory."""

@@ -9,6 +9,7 @@ from . import backup, cache, counts, datatypes, documents, jobs, linearizable, r
 from . import workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from . import costs, defaults, follow, latency, migration, outage, regions, replicated
+from . import places
 from .rounds import measure as measure_rounds
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -263,7 +264,7 @@ def ycsb(programs, runner, report):
 
 
 SECTIONS = {
-    "defaults": Section("three nodes as installed, beside Redis and Kvrocks", defaults.measure),
+    "defaults": Section("three nodes as installed, beside Redis, Valkey and Kvrocks", defaults.measure),
     "single": Section("one node against Redis, and $VALKEY and $KVROCKS if found", single),
     "cluster": Section("three nodes against one Redis, plain and cluster-aware", cluster),
     "replicated": Section("commands that read their keys on three nodes, beside Kvrocks", replicated.measure),
@@ -271,6 +272,7 @@ SECTIONS = {
     "costs": Section("their messages, allocations and copies; commands on many keys", costs.measure),
     "rounds": Section(
         "round trips, fsyncs and instructions of ordered commands", measure_rounds),
+    "places": Section("the same for keys on this loop, on another, elsewhere and spread", places.measure),
     "shards": Section("the cost of a request with 1, 2, 4 and 8 shards", shards.measure),
     "tls": Section("throughput with TLS as a ratio to without, beside Redis' ratio", tls.measure),
     "routing": Section("five nodes, plain and cluster-aware", routing),

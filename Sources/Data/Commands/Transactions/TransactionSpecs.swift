@@ -52,7 +52,7 @@ enum TransactionSpecs {
             run: .sessionAlone),
         TransactionStep.spec, OptimisticRead.spec,
         StreamedRead.spec,
-        TransactionDecision.spec, Settlement.spec,
+        TransactionDecision.spec, Settlement.spec, ForwardedTransaction.spec,
     ]
 
     private static func version(_: ArgumentList) -> KeyOperation {

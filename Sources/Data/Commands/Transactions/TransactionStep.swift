@@ -176,7 +176,7 @@ extension Operation {
         switch engineOperation {
         case nil, .version, .idleTime, .fencingToken: true
         case .dynamoGet, .dynamoPut, .dynamoDelete, .dynamoExport, .dynamoImport,
-            .step, .evict, .optimisticRead, .settle:
+            .step, .evict, .optimisticRead, .settle, .transaction, .receipt:
             false
         }
     }
@@ -187,7 +187,7 @@ extension Operation {
         case nil, .version, .idleTime, .fencingToken, .dynamoGet, .dynamoPut, .dynamoDelete,
             .dynamoExport:
             true
-        case .dynamoImport, .step, .evict, .optimisticRead, .settle: false
+        case .dynamoImport, .step, .evict, .optimisticRead, .settle, .transaction, .receipt: false
         }
     }
 }

@@ -140,7 +140,7 @@ extension Coordination {
 
     @inline(__always) var heavyWorkWakeNs: UInt64 { heavyWork.wakeNs }
     @inline(__always) var isBusy: Bool {
-        commandCount > 0 || hasLockedKeys || !writes.remote.isEmpty
+        commandCount > 0 || hasLockedKeys || !writes.remote.isEmpty || !participant.hosted.isEmpty
     }
     @inline(__always) var hasLockedKeys: Bool {
         !participant.branches.isEmpty || logs.lockCount > 0
@@ -172,7 +172,7 @@ extension Coordination {
             ("proposals", proposer.isEmpty), ("store waiters", storeWaiters.commandCount == 0),
             ("forwarded commands", forwarding.requests.count == 0),
             ("doubts", doubts.isEmpty && forwarding.tickets.isEmpty),
-            ("transactions", participant.branches.isEmpty),
+            ("transactions", participant.branches.isEmpty && participant.hosted.isEmpty),
 
             ("prepared writes", participant.preparations.count == 0),
 
@@ -209,7 +209,7 @@ extension Coordination: InFlightRequests {
         }
             <= min(startedNs, .max - 1) || logs.isLogging(in: positions, startedNs: startedNs)
             || doubts.hasProposal(in: positions)
-            || hasTicket
+            || hasTicket || participant.hosted.hasTicket(in: positions, startedNs: startedNs)
 
             || locks.intents.doubtCount > 0 && locks.intents.containsKey(in: positions)
             || participant.branches.all.contains {

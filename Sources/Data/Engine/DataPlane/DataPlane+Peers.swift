@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletPeerProtocol
 internal import MartletPlacement
 
@@ -26,8 +27,12 @@ extension DataPlane {
         switch message {
         case .write, .check, .lock, .unlock, .chosen, .intent, .propose, .inquiry, .probe,
             .cellsWanted,
-            .forward, .hint, .epochWanted, .batch:
+            .forward, .hint, .batch:
             coordination.serve(message, from: node, link: link, header, &store, &context)
+        case .epochWanted(let id):
+            epochRequests.add(id, on: link)
+            if injected(.confirmsHeldEpoch) { epochRequests.answerAll(&context) }
+            if !coordination.areWritesHeld { epochRequests.answerAll(&context) }
         case .wait(let message):
             blocking.receive(message, from: node, link: link, &store, &context)
         case .bound(let message): eviction.receive(message, from: node, &context)

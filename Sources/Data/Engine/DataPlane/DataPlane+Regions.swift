@@ -16,6 +16,22 @@ public struct RemoteBacklog: Sendable, Equatable {
 }
 
 extension DataPlane {
+    /// For a key of any shard, by what this one knows of the members.
+    public mutating func locate(_ key: ObjectKey) -> KeyPlace {
+        let replicas = context.routing.replicas(of: key)
+        var place = KeyPlace()
+        place.shard = context.routing.partitioning.shard(
+            of: replicas.partition, among: context.settings.shards)
+        guard !replicas.isHeldHere else { return place }
+        (place.isHeldHere, place.primaries) = (false, replicas.nodes[..<replicas.primaries])
+        if replicas.primaries > 1,
+            replicas.isMajority(context.routing.peers(in: replicas, asFitAs: .serving))
+        {
+            place.home = context.routing.home(among: replicas)
+        }
+        return place
+    }
+
     /// For a key of any shard, by what this one can reach.
     public mutating func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach {
         var reach = WriteReach()

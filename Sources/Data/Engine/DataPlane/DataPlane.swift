@@ -29,6 +29,7 @@ public struct DataPlane: Sendable {
     var blocking = Blocking()
     var eviction = Eviction()
     var early = EarlyMessages()
+    var epochRequests = EpochRequests()
     private var prefetching = Prefetch()
 
     public init(
@@ -57,6 +58,8 @@ public struct DataPlane: Sendable {
         switch consume event {
         case .requested(let request): coordination.receive(request, &store, &context)
         case .waitRequested(let request): blocking.apply(request, &store, &context)
+        case .instructed(.transactionEnded(let number, let reply)):
+            coordination.participant.hosted.finish(number, reply, &coordination.replies, &context)
         case .instructed(.forwardedBlockEnded(let origin, let reply)):
             coordination.replies.respond(to: origin, reply, &context)
         case .instructed(.transactionRecovered(let id, let outcome)):
@@ -99,7 +102,9 @@ public struct DataPlane: Sendable {
             context.peerClocks.forget(node)
             blocking.noteLinkClosed(to: node)
             noteLost(on: node)
-        case .acceptedLinkClosed(let link): coordination.locks.dropLocks(through: link, &context)
+        case .acceptedLinkClosed(let link):
+            coordination.locks.dropLocks(through: link, &context)
+            epochRequests.remove(link)
         case .connectionRefused(let node):
             context.routing.noteRefusal(by: node)
             coordination.wakeRetries(&context)
@@ -113,7 +118,9 @@ public struct DataPlane: Sendable {
         case .peerDraining(let node):
             context.routing.noteRefusal(by: node)
             blocking.noteRoutingChange()
-        case .writesHeld(let areHeld): coordination.holdWrites(areHeld, &context)
+        case .writesHeld(let areHeld):
+            coordination.holdWrites(areHeld, &context)
+            if !areHeld { epochRequests.answerAll(&context) }
         case .instructed(.pausedForBackup(let isPaused)):
             coordination.logs.announceCommits(isPaused, &context)
         case .epochCeilingRaised(let ceilingMs): store.dots.raiseCeiling(to: ceilingMs)

@@ -99,7 +99,7 @@ extension ShardEffect {
             .keyChanged(_, let hold):
             hold
         case .write, .heldBack, .waitNotice, .requestSync, .hintNotice, .describe, .horizonMoved,
-            .peerTimedOut, .recoverTransaction, .runForwardedBlock, .sendToShard:
+            .peerTimedOut, .recoverTransaction, .runTransaction, .runForwardedBlock, .sendToShard:
             .none
         }
     }

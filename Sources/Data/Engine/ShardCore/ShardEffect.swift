@@ -26,6 +26,8 @@ public enum ShardEffect: Sendable {
     /// For the `TransactionJanitor`: this transaction holds locks here, and may have lost its
     /// driver. The janitor's result comes back in `transactionRecovered`.
     indirect case recoverTransaction(TransactionID)
+    /// A `ForwardedTransaction` for the sessions. Its reply comes back in `transactionEnded`.
+    indirect case runTransaction(Request, number: UInt64)
     /// For the sessions. The reply comes back in `forwardedBlockEnded`.
     indirect case runForwardedBlock([[UInt8]], in: Database, for: Request.Origin)
     /// For subscribers and tracking clients, while `feedChanged` asks for it.

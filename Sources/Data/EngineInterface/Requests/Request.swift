@@ -40,6 +40,8 @@ public struct Request: Sendable {
         case begin
         /// A later step, which has the lock or does without it.
         case step
+        /// A `ForwardedTransaction`. The sessions of its key's loop run it.
+        case transaction
 
         /// The synthesized one is not inlined into other modules.
         @inlinable
@@ -47,7 +49,7 @@ public struct Request: Sendable {
             switch (left, right) {
             case (.plain, .plain), (.streamedRead, .streamedRead),
                 (.stateDependent, .stateDependent),
-                (.begin, .begin), (.step, .step):
+                (.begin, .begin), (.step, .step), (.transaction, .transaction):
                 true
             case (.optimisticRead(let leftNs), .optimisticRead(let rightNs)): leftNs == rightNs
             case (_, _): false

@@ -141,9 +141,9 @@ struct TransactionCommands: CommandHandler {
             permitted(queued.commands, isNoted: false).denials.isEmpty
         else { return false }
         state.forget(desk.node)
-        session.start(
-            transaction(part, size: queued.size, nil), .block(queued.commands),
-            bytes: queued.memorySize)
+        let new = transaction(part, size: queued.size, nil)
+        desk.scheduler.forwarder.offer(new) { .block(queued.commands.map(\.words)) }
+        session.start(new, .block(queued.commands), bytes: queued.memorySize)
         return true
     }
 
@@ -179,7 +179,7 @@ struct TransactionCommands: CommandHandler {
 
     private func begin(_ step: ExecPlan.Step, of commands: [QueuedTransaction.Command]) {
         switch step {
-        case .transaction(let part): begin(part)
+        case .transaction(let part): begin(part, of: commands)
         case .command(let place):
             state.execution?.expect(.command(place))
             let words = commands[place].words
@@ -187,12 +187,21 @@ struct TransactionCommands: CommandHandler {
         }
     }
 
-    private func begin(_ part: ExecPlan.Part) {
+    private func begin(_ part: ExecPlan.Part, of commands: [QueuedTransaction.Command]) {
         let size = state.execution?.bytes ?? 0
         state.execution?.expect(part.isFirst ? .guarded(part.places) : .commands(part.places))
         // An earlier command of the block has set it.
         session.pending.command = nil
-        session.start(transaction(part, size: size, strictest(part.settings)), .none, bytes: 0)
+        let new = transaction(part, size: size, strictest(part.settings))
+        desk.scheduler.forwarder.offer(new) {
+            // A message has commands of one database, and nothing else.
+            guard part.watches.isEmpty, !part.hasScripts,
+                part.places.allSatisfy(commands.indices.contains),
+                !commands.contains(where: { $0.id == .select })
+            else { return nil }
+            return .block(part.places.map { commands[$0].words })
+        }
+        session.start(new, .none, bytes: 0)
     }
 
     private func transaction(_ part: ExecPlan.Part, size: Int, _ wanted: ConsistencyOverride?)

@@ -18,11 +18,19 @@ struct SessionInput {
 
     /// Applies from the next command on. An unauthenticated client may send only small commands.
     mutating func setLimits(_ configuration: SessionSettings, isAuthenticated: Bool) {
-        var limits = RequestLimits()
-        limits.argumentSizeMax = configuration.valueBytesMax + KeyRequest.keySizeMax
-        limits.commandSizeMax = configuration.commandBytesMax
-        limits.replySizeMax = configuration.replyBytesMax
+        var limits = configuration.requestLimits
         limits.isRestricted = !isAuthenticated
         parser.limits = limits
+    }
+}
+
+extension SessionSettings {
+    /// Of an authenticated client.
+    var requestLimits: RequestLimits {
+        var limits = RequestLimits()
+        limits.argumentSizeMax = valueBytesMax + KeyRequest.keySizeMax
+        limits.commandSizeMax = commandBytesMax
+        limits.replySizeMax = replyBytesMax
+        return limits
     }
 }

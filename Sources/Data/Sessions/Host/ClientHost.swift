@@ -35,6 +35,7 @@ public protocol ClientHost: AnyObject {
     func instruct(_ instruction: ShardInstruction)
     /// The prepared writes of a transaction that this loop's shard has stored.
     func intents(of id: TransactionID) -> [TransactionDecision.Write]
+    func locate(_ key: ObjectKey) -> KeyPlace
     func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach
     var cutState: CutState { get }
     /// Keeps what all shards have written so far, for a backup. `done` runs on any thread.

@@ -26,7 +26,11 @@ extension ClientSession {
             guard case .transaction(let scope) = plan, command.mayRunInTransaction else {
                 return start(isolated(command, by: plan, size: size), words, bytes: size)
             }
-            return start(makeTransaction(command, scope, size: size), words, bytes: size)
+            let new = makeTransaction(command, scope, size: size)
+            desk.scheduler.forwarder.offer(new) {
+                .command((0..<arguments.argumentCount).map(arguments.argument))
+            }
+            return start(new, words, bytes: size)
         }
         let progress = PendingReplies.PlanProgress(command)
         let sequence = pending.append(

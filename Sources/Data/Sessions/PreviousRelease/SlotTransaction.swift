@@ -61,16 +61,9 @@ private struct SlotTransaction {
     }
 
     private mutating func add(_ words: [[UInt8]], in database: Database) {
-        let invocation = Invocation.interpret(arguments: words)
-        if case .failure(let reply) = invocation { return items.append(.failure(reply)) }
-        let name = CommandTable.find(words[0])?.name ?? ""
-        let run = CommandRun(invocation, named: name, in: database, allowsCausal: true)
-        items.append(
-            run.map { .command($0) }
-                ?? .failure(
-                    .error(
-                        "ERR", .notDone,
-                        "send this command outside MULTI until all nodes are upgraded")))
+        let refusal = Reply.error(
+            "ERR", .notDone, "send this command outside MULTI until all nodes are upgraded")
+        items.append(CommandList.Item(words, in: database) ?? .failure(refusal))
         keys += CommandTable.keys(in: words).map { ObjectKey($0, in: database) }
         size += words.reduce(0) { $0 + $1.count }
     }

@@ -1,5 +1,7 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
 
@@ -16,6 +18,15 @@ extension ClientSession {
                 script.body(for: call, program), keys: call.declaredKeys,
                 mayWrite: !call.isReadOnly && program?.isReadOnly != true, size: size, for: self)
             new.script = script
+            desk.scheduler.forwarder.offer(new) {
+                program.map {
+                    .script(
+                        words,
+                        .init(
+                            epoch: desk.host.topology.epoch, userID: user.id, userName: user.name,
+                            code: $0.code))
+                }
+            }
             start(new, .list(words), bytes: size)
         } catch {
             answer(error.reply)

@@ -19,6 +19,14 @@ public final class ScriptDesk {
         }
 
         var isReadOnly: Bool { flags?.contains(.noWrites) ?? false }
+
+        /// The same on all nodes that have this version of it.
+        var code: [UInt8] {
+            switch self {
+            case .script(let script): Array(script.chunk.key.utf8)
+            case .function(let function): Array(function.chunk.key.utf8)
+            }
+        }
     }
 
     /// A Lua state takes about 100 KB.

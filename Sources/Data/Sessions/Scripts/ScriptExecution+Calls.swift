@@ -9,8 +9,12 @@ internal import MartletRESP
 extension ScriptExecution {
     private static let notAllowed = Reply.error("ERR This Redis command is not allowed from script")
 
+    private var limits: RequestLimits {
+        session?.input.parser.limits ?? desk.configuration.requestLimits
+    }
+
     func effect(of words: [[UInt8]]) -> Effect {
-        let arguments = ArgumentList(words, replySizeMax: session.input.parser.replySizeMax)
+        let arguments = ArgumentList(words, replySizeMax: limits.replySizeMax)
         guard let spec = CommandUse(in: arguments)?.spec else {
             // An unknown subcommand of these is one of Redis' administrative ones.
             let isAdministrative = ["cluster", "config"].contains(arguments.keyword(0))
@@ -19,17 +23,21 @@ extension ScriptExecution {
                     ? Self.notAllowed : .error("ERR Unknown Redis command called from script"))
         }
         if let refusal = refusal(of: spec, arguments) {
+            // Only its client's node can log a denial.
+            guard refusal != ForwardedTransaction.declined else { return .abort(refusal) }
             desk.noteRejected(spec.id)
             return .reply(refusal)
         }
-        if desk.isMonitored { desk.publish(arguments, of: session, byScriptIn: database) }
+        if desk.isMonitored, let session {
+            desk.publish(arguments, of: session, byScriptIn: database)
+        }
         current = (spec.id, desk.loop.now.monotonicNs)
         let invocation = Invocation.interpret(ofScript: arguments)
         switch invocation {
         case .failure(let error): return .reply(error)
         case .session(let id, _): return effect(ofKeyless: id, words)
         case .key, .plan:
-            if session.tracking != nil, spec.flags.contains(.readonly) {
+            if let session, session.tracking != nil, spec.flags.contains(.readonly) {
                 session.trackReads(of: arguments)
             }
             let run = CommandRun(invocation, named: spec.name, in: database)
@@ -47,13 +55,14 @@ extension ScriptExecution {
         }
         // A message has its own errors.
         if !spec.id.publishes,
-            let refusal = session.input.parser.limits.refusal(of: arguments.values)
+            let refusal = limits.refusal(of: arguments.values)
         {
             return refusal
         }
-        if !session.user.isUnrestricted || spec.channels != nil,
-            let denial = session.user.denial(of: arguments)
+        if case let user = transaction.user, !user.isUnrestricted || spec.channels != nil,
+            let denial = user.denial(of: arguments)
         {
+            guard let session else { return ForwardedTransaction.declined }
             session.note(denial, in: .script)
             return denial.replyInScript
         }
@@ -61,7 +70,7 @@ extension ScriptExecution {
             return .error("ERR Write commands are not allowed from read-only scripts.")
         }
         if desk.isFollowing, spec.flags.contains(.write) { return FollowingSpecs.readOnly }
-        if session.mode != .normal, spec.flags.accessesData {
+        if let session, session.mode != .normal, spec.flags.accessesData {
             return .error("ERR Replica can't interact with the keyspace")
         }
         return nil
@@ -83,16 +92,18 @@ extension ScriptExecution {
         case .publish: return publish(words, .channel)
         case .shardPublish: return publish(words, .shardChannel)
         case .info, .scan, .keys, .randomKey, .dbSize:
+            guard let session else { return .abort(TransactionForwarder.needsClient) }
             if let refusal = ClientSession.refusalBySize(of: words, id) { return .reply(refusal) }
             if id == .info { return .query { [desk] in desk.host.report(.info(words), done: $0) } }
-            return .query { [session, database, probe] in
+            return .query { [database, probe] in
                 ScanCommands(session: session, in: database, probe: probe, done: $0)
                     .run(id, words, nil)
             }
         case .pubsubChannels, .pubsubShardChannels, .pubsubNumSub, .pubsubShardNumSub,
             .pubsubNumPat:
+            guard let session else { return .abort(TransactionForwarder.needsClient) }
             if let refusal = ClientSession.refusalBySize(of: words, id) { return .reply(refusal) }
-            return .query { [session] in
+            return .query {
                 PubSubCommands.handlers[id]?(PubSubCommands(session: session, done: $0), words)
             }
         case .clusterKeySlot: return .reply(.integer(Int64(Position(of: words[2]).slot)))

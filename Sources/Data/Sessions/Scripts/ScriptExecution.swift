@@ -34,7 +34,9 @@ final class ScriptExecution {
     ]
 
     unowned let transaction: ScriptTransaction
-    let session: ClientSession
+    /// Nil if the script is forwarded.
+    let session: ClientSession?
+    let desk: ClientDesk
     /// `SELECT` changes it for this script only.
     var database: Database
     let call: ScriptCall
@@ -57,10 +59,9 @@ final class ScriptExecution {
         self.call = call
         self.program = program
         self.transaction = transaction
-        (session, database) = (transaction.session, call.database)
+        (session, desk, database) = (transaction.session, transaction.desk, call.database)
     }
 
-    var desk: ClientDesk { session.desk }
     var footprint: Int { run?.footprint ?? 0 }
     var runningCall: ScriptCall? { run == nil ? nil : call }
     var isReadOnly: Bool { call.isReadOnly || program?.isReadOnly == true }
@@ -113,7 +114,10 @@ final class ScriptExecution {
         case .finished(.error(let text)): return .finished(ownError(text))
         case .finished(let result): return .finished(result)
         case .checkPermission(let words): reply = permission(for: words)
-        case .log(let level, let text): log(level, text)
+        case .log(let level, let text):
+            guard let session else { return .aborted(TransactionForwarder.needsClient) }
+            let shown = String(decoding: text.utf8.prefix(Self.logTextSizeMax), as: UTF8.self)
+            session.record(.scriptLogged(level, shown))
         case .call(let words):
             switch effect(of: words) {
             case .reply(let result): deliver(result)
@@ -181,11 +185,7 @@ final class ScriptExecution {
         guard use.spec.accepts(argumentCount: words.count) else {
             return .error("ERR Wrong number of args for redis.acl_check_cmd()")
         }
-        return .boolean(session.user.denial(of: arguments) == nil)
+        return .boolean(transaction.user.denial(of: arguments) == nil)
     }
 
-    private func log(_ level: ScriptStep.LogLevel, _ text: String) {
-        let shown = String(decoding: text.utf8.prefix(Self.logTextSizeMax), as: UTF8.self)
-        session.record(.scriptLogged(level, shown))
-    }
 }

@@ -1,3 +1,4 @@
+internal import MartletAccessControl
 internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
@@ -21,7 +22,11 @@ final class ScriptTransaction {
     private static let stallNsMin: UInt64 = 1_000_000_000
     static let clientGone = Reply.error("ERR the client has disconnected")
 
-    let session: ClientSession
+    let desk: ClientDesk
+    /// Nil if the script is forwarded.
+    let session: ClientSession?
+    /// The user at its start.
+    private let caller: User
     let limitMs: Int
     /// Whether it waits for `ScriptDesk.admit`.
     var isInLine = false
@@ -50,15 +55,25 @@ final class ScriptTransaction {
     private var isSuspended = false
     private var resume: (() -> Void)?
 
-    init(_ session: ClientSession) {
-        self.session = session
-        limitMs = session.desk.configuration.scriptTimeLimitMs
+    convenience init(_ session: ClientSession) { self.init(session.user, session.desk, session) }
+
+    convenience init(forwardedBy user: User, _ desk: ClientDesk) { self.init(user, desk, nil) }
+
+    private init(_ user: User, _ desk: ClientDesk, _ session: ClientSession?) {
+        (caller, self.desk, self.session) = (user, desk, session)
+        limitMs = desk.configuration.scriptTimeLimitMs
     }
 
-    private var scripts: ScriptDesk { session.desk.scripts }
+    /// Whether a script that is aborted with this reply runs again on its client's loop.
+    static func declines(_ reply: Reply) -> Bool {
+        reply == ForwardedTransaction.declined || reply == TransactionForwarder.needsClient
+    }
+
+    var user: User { session?.user ?? caller }
+    private var scripts: ScriptDesk { desk.scripts }
     var footprint: Int { (execution?.footprint ?? 0) + messagesSize }
     var runningCall: ScriptCall? { abortReply == nil ? execution?.runningCall : nil }
-    var elapsedNs: UInt64 { startedNs.map { session.desk.loop.readMonotonicNs() - $0 } ?? 0 }
+    var elapsedNs: UInt64 { startedNs.map { desk.loop.readMonotonicNs() - $0 } ?? 0 }
 
     // MARK: The body
 
@@ -89,7 +104,7 @@ final class ScriptTransaction {
 
     func chargeMemory() {
         let bytes = max(0, footprint - Self.freeBytes)
-        guard bytes != chargedBytes else { return }
+        guard bytes != chargedBytes, let session else { return }
         session.transaction.scriptBytes += bytes - exchange(&chargedBytes, with: bytes)
         if !session.state.isGone { session.updateMemoryUsage() }
     }
@@ -97,7 +112,7 @@ final class ScriptTransaction {
     private func advance(_ call: ScriptCall, _ program: ScriptDesk.Program?, _ replies: [Reply])
         -> TransactionBodyStep
     {
-        let nowNs = session.desk.loop.readMonotonicNs()
+        let nowNs = desk.loop.readMonotonicNs()
         startedNs = startedNs ?? nowNs
         (pastStallsNs, awaitingSinceNs) = (stalledNs(nowNs: nowNs), nil)
         checkLimits(nowNs: nowNs)
@@ -109,7 +124,7 @@ final class ScriptTransaction {
         case .requests:
             awaitingSinceNs = nowNs
             return step
-        case .aborted: scripts.abortCount += 1
+        case .aborted(let reply): if !Self.declines(reply) { scripts.abortCount += 1 }
         case .finished: awaitingSinceNs = nowNs
         }
         dropRun()
@@ -157,12 +172,13 @@ final class ScriptTransaction {
         guard let awaitingSinceNs, nowNs >= awaitingSinceNs + Self.stallNsMin else {
             return pastStallsNs
         }
-        let nsMax = UInt64(session.desk.rules.resolve(session.consistency).silenceMs) * 1_000_000
+        let nsMax =
+            UInt64(desk.rules.resolve(session?.consistency ?? .init()).silenceMs) * 1_000_000
         return min(nsMax, pastStallsNs + nowNs - awaitingSinceNs)
     }
 
     func checkLimits(nowNs: UInt64) {
-        guard !session.state.isGone else { return abort(Self.clientGone) }
+        guard session?.state.isGone != true else { return abort(Self.clientGone) }
         let allowedNs = UInt64(limitMs) * 1_000_000 + extensionNs + stalledNs(nowNs: nowNs)
         guard let startedNs, nowNs > startedNs + allowedNs else { return }
         guard !isInLine else {
@@ -178,7 +194,7 @@ final class ScriptTransaction {
         messages.append(message)
         hasEffects = true
         messagesSize += message.channel.name.count + message.payload.count + Self.messageOverhead
-        return messagesSize <= session.desk.configuration.scriptMemoryBytesMax
+        return messagesSize <= desk.configuration.scriptMemoryBytesMax
     }
 
     /// Takes the transaction's reply. Calls `done` once the messages of a commit are published.
@@ -194,7 +210,6 @@ final class ScriptTransaction {
     }
 
     private func publish(_ rest: ArraySlice<ChannelMessage>, done: @escaping () -> Void) {
-        let desk = session.desk
         var size = 0
         let batch = rest.prefix(Self.messagesBatchMax).prefix { message in
             defer { size += message.payload.count }

@@ -25,6 +25,8 @@ struct CommitProtocol {
         var spansKeys = false
         /// Whether some branch has only its coordinator's lock.
         var isDirect = false
+        /// Whether the keys that were used have been asked to prepare already.
+        var isPrepared = false
         /// See the properties of `Driver`.
         var hasStrictKey = false
         var needsMajority = true
@@ -114,7 +116,7 @@ struct CommitProtocol {
             plan.written.count == 1
             && (!plan.read.isEmpty && !plan.isBestEffort || plan.hasStrictKey || plan.isDirect)
         if injected(.proposesAfterReads) { decides = false }
-        guard spansKeys, decides || plan.written.count > 1 else {
+        guard spansKeys, decides || plan.written.count > 1 || plan.isPrepared else {
             guard (spansKeys || plan.isDirect) && !plan.read.isEmpty else {
                 return storeSeparately(releasing: plan.read + plan.unused)
             }
@@ -193,6 +195,7 @@ struct CommitProtocol {
         var hasExpired = prepared.contains { $0.expiryMs ?? .max <= nowMs }
         if injected(.preparesPastExpiry) { hasExpired = false }
         guard !hasExpired else { return end(.abort(.lost)) }
+        guard !plan.written.isEmpty else { return storeSeparately(releasing: plan.read) }
         guard plan.hasStrictKey, !plan.isDirect, !plan.read.isEmpty else { return decide() }
         return send(Steps(released: plan.read), in: .releasing)
     }

@@ -46,7 +46,8 @@ extension Driver {
 
     private func commitReplicated(_ unwritten: [Int]) {
         var plan = CommitProtocol.Plan(
-            keys: group.keys.keys, written: written, isDirect: hasDirectBranch)
+            keys: group.keys.keys, written: written, isDirect: hasDirectBranch,
+            isPrepared: earlyPrepares != nil)
         for key in unwritten {
             if group.keys.values[key].user < 0 {
                 plan.unused.append(key)
@@ -110,20 +111,25 @@ extension Driver {
                 operation: .step(
                     TransactionStep(id, .commit(record: commitProtocol.record(of: key)))))
         }
+        let early = earlyPrepares.take().map { early in
+            steps.prepared.map { early[$0] ?? TransactionStep.lost }
+        }
         let all =
-            items(.prepare, on: steps.prepared, direct: hasDirectBranch ? .prepare : .none)
+            items(
+                .prepare, on: early == nil ? steps.prepared : [],
+                direct: hasDirectBranch ? .prepare : .none)
             + commits
             + items(.release(mayCommit: false), on: steps.released, validates: steps.validates)
         if injected(.forgetsDecisionEarly), !commits.isEmpty { return forget(thenSend: all) }
-        send(all)
+        send(all, after: early ?? [])
     }
 
-    private func send(_ items: [RequestBatches.Item]) {
+    private func send(_ items: [RequestBatches.Item], after known: [Reply] = []) {
         desk.batches.send(items, for: sender) { [self] replies in
             let (desk, wanted) = (desk, sender.consistency)
             carryOut(
                 commitProtocol.receive(
-                    replies, nowMs: desk.host.now.wallMs,
+                    known.isEmpty ? replies : known + replies, nowMs: desk.host.now.wallMs,
                     isStalled: desk.awaitsSilentMember(under: wanted)))
         }
     }

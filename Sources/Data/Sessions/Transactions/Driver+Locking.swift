@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
@@ -15,6 +16,8 @@ extension Driver {
     private static let runLength = 256
     /// What each undeclared key adds to a script's time limit, beyond the wait for its lock.
     private static let keyAllowanceNs: UInt64 = 250_000
+    /// How many keys are considered for the place of the decision.
+    private static let nearKeysMax = 32
 
     func waitInLine(for key: ObjectKey) {
         let keys = [group.index(of: key)]
@@ -121,7 +124,7 @@ extension Driver {
                 !id.isLinearizable && !desk.planner.hasRegions
                 && !desk.planner.mayMeetPreviousRelease
             id.decisionSlot = desk.janitor.takeSlot(
-                near: loggedKey ?? group.keys.keys[keys[0]], isReused: hasSlot)
+                near: loggedKey ?? nearest(of: keys), isReused: hasSlot)
             if isLocal, !id.isLinearizable {
                 id.decisionRegion = desk.host.topology.homeRegion(of: desk.host.number).number
             }
@@ -139,6 +142,17 @@ extension Driver {
             for: sender,
             isPaced: keys.count > LongCommands.ofCommandMax * group.members.count
         ) { done($0.map(StepResult.Begin.decode)) }
+    }
+
+    /// The key whose replicas get the decision: one of this loop if possible, or else of this node.
+    private func nearest(of keys: [Int]) -> ObjectKey {
+        var held: ObjectKey?
+        for key in keys.prefix(Self.nearKeysMax).lazy.map({ [group] in group.keys.keys[$0] }) {
+            let place = desk.host.locate(key)
+            if place.isHeldHere, place.shard == desk.index { return key }
+            if place.isHeldHere { held = held ?? key }
+        }
+        return held ?? group.keys.keys[keys[0]]
     }
 
     /// Returns nil after ending the attempt.

@@ -35,6 +35,9 @@ final class Driver {
     /// outdated values, so that nothing but its commit may come of them.
     private(set) var directness = TransactionStep.Directness.none
     var hasDirectBranch = false
+    /// By key, the replies to the prepares that were sent with the last commands. Looked up and
+    /// never iterated.
+    var earlyPrepares: [Int: Reply]?
     /// Whether it has taken `id.decisionSlot` from the janitor's.
     var hasSlot = false
     private var hasReplied = false
@@ -184,7 +187,18 @@ final class Driver {
         }
     }
 
+    /// The keys to prepare together with the current commands. That saves a round trip to other
+    /// nodes.
+    private var keysToPrepareEarly: [Int] {
+        guard directness == .prepare, hasDirectBranch, group.isAtLastStep, !desk.planner.hasRegions,
+            !desk.barrier.holdsCommits,
+            group.keys.keys.contains(where: { !desk.host.locate($0).isHeldHere })
+        else { return [] }
+        return heldKeys.filter { group.keys.values[$0].user >= 0 }
+    }
+
     private func send(_ calls: [TransactionGroup.Call]) {
+        guard earlyPrepares == nil else { return lockFirst() }
         if allowanceMs > 0 { extendTimeouts() }
         if nowMs == 0 { nowMs = desk.host.now.wallMs }
         let items = calls.map { call in
@@ -193,8 +207,17 @@ final class Driver {
                 nowMs: nowMs)
             return RequestBatches.Item(key: group.keys.keys[call.key], operation: .step(step))
         }
-        desk.batches.send(items, for: sender) { [self] replies in
-            var (results, areDirty) = (replies, [Bool](repeating: false, count: calls.count))
+        let prepared = keysToPrepareEarly
+        if !prepared.isEmpty { isCommitting = true }
+        desk.batches.send(items + self.items(.prepare, on: prepared, direct: .prepare), for: sender)
+        { [self] replies in
+            var results = replies
+            if !prepared.isEmpty {
+                earlyPrepares = Dictionary(
+                    uniqueKeysWithValues: zip(prepared, replies[calls.count...]))
+                results.removeLast(prepared.count)
+            }
+            var areDirty = [Bool](repeating: false, count: calls.count)
             for index in calls.indices {
                 let result: StepResult.Run
                 switch StepResult.Run.decode(replies[index]) {
@@ -330,7 +353,7 @@ final class Driver {
             (id, group.keys, hasDirectBranch) = (desk.janitor.nextID(), KeyTable(), false)
             (written, writtenSize, nowMs, hasBegun, hasTwoClocks) = ([], 0, 0, false, false)
             (sender.consistency, sender.allowanceMs) = (group.first.consistency, 0)
-            isCommitting = false
+            (isCommitting, earlyPrepares) = (false, nil)
             if balance != nil { balance = SpaceBalance() }
             start()
         }

@@ -18,6 +18,8 @@ final class RequestBatches {
         var consistency = ConsistencyOverride()
         /// See `Request.allowanceMs`.
         var allowanceMs: UInt32 = 0
+        /// Added to the timeout as well, without excusing a stall.
+        var extraMs: UInt32 = 0
         /// Unless 0, its requests are optimistic reads.
         var stableSinceNs: UInt64 = 0
     }
@@ -109,7 +111,7 @@ final class RequestBatches {
             if batch.sender.stableSinceNs != 0 {
                 request.kind = .optimisticRead(sinceNs: batch.sender.stableSinceNs)
             }
-            request.consistency.timeoutMs += batch.sender.allowanceMs
+            request.consistency.timeoutMs += batch.sender.allowanceMs + batch.sender.extraMs
             host.submit(request)
         }
         guard batch.sentCount == batch.items.count else { return unsent.append(batch) }

@@ -32,7 +32,7 @@ final class Transaction {
     static let failuresMax = 8
     private static let deferralsMax = 3
 
-    /// Nil for a block that another node has forwarded.
+    /// Nil if another loop or node has forwarded it.
     let session: ClientSession?
     let desk: ClientDesk
     var body: any TransactionBody
@@ -68,6 +68,10 @@ final class Transaction {
     /// Weighted by how long each has made the client wait.
     var failures = 0
     var lane: TransactionLane?
+    /// Set if another loop should run it: see `TransactionForwarder`.
+    var message: TransactionMessage?
+    /// Whether this attempt has written a key, or may have.
+    private var hasWritten = false
 
     /// - Parameter consistency: its quorums, beyond the connection's.
     convenience init(
@@ -115,7 +119,15 @@ final class Transaction {
             && needsEachRegion == other.needsEachRegion
     }
 
+    var hasEffects: Bool { hasWritten || script?.hasEffects == true }
+
+    func noteWrites() {
+        hasWritten = true
+        script?.noteWrites()
+    }
+
     func restart() {
+        hasWritten = false
         body.restart()
         script?.reset()
     }

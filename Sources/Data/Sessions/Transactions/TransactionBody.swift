@@ -209,3 +209,20 @@ struct CommandList: TransactionBody {
         replies.append(reply)
     }
 }
+
+extension CommandList.Item {
+    /// Nil for a command that cannot be a part of a transaction, and for a script.
+    init?(_ words: [[UInt8]], in database: Database) {
+        let invocation = Invocation.interpret(arguments: words)
+        if case .failure(let reply) = invocation {
+            self = .failure(reply)
+        } else if let run = CommandRun(
+            invocation, named: CommandTable.find(words[0])?.name ?? "", in: database,
+            allowsCausal: true)
+        {
+            self = .command(run)
+        } else {
+            return nil
+        }
+    }
+}

@@ -82,6 +82,9 @@ final class TransactionGroup {
 
     var first: Transaction { members[0].transaction }
 
+    /// Whether no member is expected to make a request after the current ones.
+    var isAtLastStep: Bool { startedCount == members.count && openCount == 0 }
+
     func hasRoom(for transaction: Transaction) -> Bool {
         members.isEmpty
             || members.count < Self.membersMax && first.mayShareDriver(with: transaction)
@@ -145,7 +148,7 @@ final class TransactionGroup {
             let range = offset..<offset + members[index].requestCount
             offset = range.upperBound
             if members[index].mayHaveWritten, areDirty[range].contains(true) {
-                members[index].transaction.script?.noteWrites()
+                members[index].transaction.noteWrites()
             }
             if let step = advance(
                 index, range.count == results.count ? results : Array(results[range]), desk)

@@ -81,8 +81,11 @@ final class TransactionJanitor {
         slots.release(slot, replicas: replicas(of: partition), epoch: desk.host.topology.epoch)
     }
 
+    /// A digest of the partition's replicas, and of its shard here.
     private func replicas(of partition: PartitionID) -> UInt64 {
-        desk.host.topology.placement.replicas(of: partition).reduce(0) { sum, node in
+        let shard = desk.partitioning.shard(of: partition, among: desk.node.shardCount)
+        return desk.host.topology.placement.replicas(of: partition).reduce(UInt64(shard)) {
+            sum, node in
             let mixed = UInt64(node.rawValue) &* 0x9E37_79B9_7F4A_7C15
             return sum &+ (mixed ^ mixed >> 29)
         }

@@ -33,7 +33,9 @@ final class TransactionScheduler {
     private var resting = FIFO<() -> Void>()
     private(set) var count = 0
 
-    init(_ desk: ClientDesk) { self.desk = desk }
+    let forwarder: TransactionForwarder
+
+    init(_ desk: ClientDesk) { (self.desk, forwarder) = (desk, TransactionForwarder(desk)) }
 
     var isCommitting: Bool { drivers.contains(where: \.isCommitting) }
 
@@ -66,6 +68,10 @@ final class TransactionScheduler {
             }
             if head.isLong {
                 long.append(lane)
+            } else if let message = head.message.take(), lane.queue.count == 1 {
+                // Pipelined transactions stay, since they share their round trips in a group.
+                lane.runningCount = 1
+                forwarder.forward(head, message)
             } else if let key = contendedKey(of: head) {
                 lineUp(lane, for: key)
             } else {
@@ -195,7 +201,8 @@ final class TransactionScheduler {
 
     /// See `ClientDesk.discardAll`.
     func discardAll() {
-        var lanes = drivers.flatMap(\.group.members).compactMap(\.transaction.lane)
+        var lanes =
+            drivers.flatMap(\.group.members).compactMap(\.transaction.lane) + forwarder.lanes.values
         for var line in [ready, long] + byBusyKey.values {
             while let lane = line.popFirst() { lanes.append(lane) }
         }

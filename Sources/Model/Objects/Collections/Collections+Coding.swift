@@ -47,9 +47,10 @@ extension Collections {
     }
 
     /// - Parameter record: the reader's buffer.
+    /// - Parameter known: collections whose dots are all in `context`.
     init(
         from reader: inout ByteReader, of record: [UInt8], within context: CausalContext,
-        isOutline: Bool
+        isOutline: Bool, known: Collections?
     ) throws(DecodingError) {
         self.init()
         let flags = try reader.readByte()
@@ -73,7 +74,9 @@ extension Collections {
             let table =
                 isOutline
                 ? try CellTable(type, typeEntries: events, outlineFrom: &reader)
-                : try Self.readTable(type, events, from: &reader, of: record, within: context)
+                : try Self.readTable(
+                    type, events, from: &reader, of: record, within: context,
+                    known: known?.tables.first { $0.type == type })
             guard !table.isEmpty else { throw .invalid("empty collection") }
             tables.append(table)
         }
@@ -81,9 +84,17 @@ extension Collections {
 
     private static func readTable(
         _ type: CollectionType, _ events: [WriteEvent], from reader: inout ByteReader,
-        of record: [UInt8], within context: CausalContext
+        of record: [UInt8], within context: CausalContext, known: CellTable?
     ) throws(DecodingError) -> CellTable {
         let count = try reader.readCount()
+        if var table = known,
+            let changes = try table.changes(
+                toCells: count, from: &reader, of: record, within: context)
+        {
+            if !changes.isEmpty { table.apply(changes: changes) }
+            table.setTypeEntries(events)
+            return table
+        }
         var builder = CellTableBuilder(type, within: context, count: count, size: reader.remaining)
         for _ in 0..<count { try builder.append(from: &reader, of: record) }
         return builder.finish(typeEntries: events)
@@ -91,6 +102,51 @@ extension Collections {
 }
 
 extension CellTable {
+    /// What turns its cells into the next `count` of a whole record, of which only those that
+    /// differ are decoded. Nil, without moving the reader, unless it is one leaf and at most half
+    /// differ.
+    fileprivate func changes(
+        toCells count: Int, from reader: inout ByteReader, of record: [UInt8],
+        within context: CausalContext
+    ) throws(DecodingError) -> PackedItems? {
+        guard count > 1, let known = cells.onlyLeaf else { return nil }
+        var (ahead, next, changes) = (reader, 0, PackedItems())
+        for _ in 0..<count {
+            let nameSize = try ahead.readCount()
+            let name = ahead.offset..<ahead.offset + nameSize
+            // A body says where it ends, so the cell ends where the known one does.
+            if next < known.count, case let size = known.size(of: next..<next + 1),
+                size <= ahead.remaining,
+                known.has(
+                    record.span.extracting(name.lowerBound..<name.lowerBound + size),
+                    nameSize: nameSize, at: next)
+            {
+                try ahead.skip(size)
+                next += 1
+                continue
+            }
+            try ahead.skip(nameSize)
+            let key = Cell.key(of: record.span.extracting(name), in: type)
+            _ = try CellFacts(
+                name: name, key: key, from: &ahead, of: record, type: type, within: context)
+            let rank = known.lowerBound(key: key, name: record[name])
+            guard rank >= next, 2 * changes.count < count else { return nil }
+            for gone in next..<rank { changes.appendName(of: known[gone]) }
+            changes.append(
+                key: key, nameSize: nameSize,
+                of: record.span.extracting(name.lowerBound..<ahead.offset))
+            guard changes.isInOrder(at: changes.count - 1) else { return nil }
+            let isReplaced =
+                rank < known.count && known.key(at: rank) == key
+                && known.name(at: rank) == record[name]
+            next = isReplaced ? rank + 1 : rank
+        }
+        guard 2 * (changes.count + known.count - next) <= count else { return nil }
+        for gone in next..<known.count { changes.appendName(of: known[gone]) }
+        reader = ahead
+        return changes
+    }
+
     fileprivate func encodeOutline(
         _ lastLife: Collections.LastLifeOutline?, into bytes: inout [UInt8]
     ) {

@@ -55,6 +55,12 @@ struct PackedItems: Sendable {
     }
     func hasPayload(at index: Int) -> Bool { slots[index].nameEnd < slots[index].end }
 
+    /// - Parameter item: a name and then a payload, as long as the item at `index`.
+    func has(_ item: Span<UInt8>, nameSize: Int, at index: Int) -> Bool {
+        Int(slots[index].nameEnd) - start(of: index) == nameSize
+            && slots[index].hash == xxh3(item) &+ UInt64(nameSize)
+    }
+
     func size(of range: Range<Int>) -> Int {
         start(of: range.upperBound) - start(of: range.lowerBound)
     }

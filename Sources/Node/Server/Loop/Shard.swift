@@ -408,6 +408,7 @@ final class Shard {
         case .heldBack(let number): holdBack(number)
         case .waitNotice(let notice): notify(notice)
         case .recoverTransaction(let id): clients.recover(id)
+        case .runTransaction(let request, let number): clients.runForwarded(request, number: number)
         case .runForwardedBlock(let words, let database, let origin):
             clients.runForwardedBlock(words, in: database, for: origin)
         case .sendToShard(let target, let message):
@@ -452,10 +453,13 @@ final class Shard {
         case .bulk(let work, _): submit(work)
         case .keyChanged(let change, _): clients.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction, .runForwardedBlock, .sendToShard:
+            .heldBack, .waitNotice, .recoverTransaction, .runTransaction, .runForwardedBlock,
+            .sendToShard:
             break
         }
     }
+
+    func locate(_ key: ObjectKey) -> KeyPlace { dataPlane.locate(key) }
 
     func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach {
         dataPlane.reach(ofWriteTo: key, consistency)

@@ -98,6 +98,18 @@ extension InjectedBug {
             Row("an unverified replica accepts proposals", test: "ProposalTests")
         case .fallsBackWhenSlow:
             Row("a stalled primary counts as a majority that is gone", test: "ProposalTests")
+        case .hostIgnoresReceipts:
+            Row(
+                "a forwarded transaction commits after a retry has ruled it out",
+                test: "ForwardedTransactionTests")
+        case .hostsPastFlush:
+            Row(
+                "a forwarded transaction outlives a flush of its receipts",
+                test: "ForwardedTransactionTests")
+        case .confirmsHeldEpoch:
+            Row(
+                "a member that holds writes confirms its epoch to a restored one",
+                test: "RollbackTests")
         case .keepsNoReceipts:
             Row("a proposal records no receipt of a forwarded command", test: "ProposalTests")
         case .ignoresReleases:

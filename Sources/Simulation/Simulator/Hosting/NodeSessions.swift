@@ -14,6 +14,8 @@ final class NodeSessions: ClientServices, ClientTotals, @unchecked Sendable {
     private(set) var shardCount = 0
     /// By loop; empty once the process has ended.
     private(set) var hosts: [SessionHost] = []
+    /// The requests and replies that have gone from one loop to another.
+    var threadChanges = 0
 
     func start(on node: Int, of cluster: Cluster, wasUnclean: Bool) {
         keyEventClasses = cluster.options.keyEventClasses

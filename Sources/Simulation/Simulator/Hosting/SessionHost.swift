@@ -81,7 +81,10 @@ final class SessionHost: ClientHost {
     /// Runs `work` for the session that has made a request: now, if it is on this loop.
     func withHost(of origin: UInt64, _ work: @escaping (SessionHost) -> Void) {
         let host = process.sessions.hosts[RequestNumber(rawValue: origin).loop]
-        guard host === self else { return host.post { work(host) } }
+        guard host === self else {
+            process.sessions.threadChanges += 1
+            return host.post { work(host) }
+        }
         needsPass = true
         work(self)
     }
@@ -136,6 +139,7 @@ final class SessionHost: ClientHost {
             let text = "the shard's request queue is full"
             return complete(origin, .error("OVERLOADED", .notDone, text))
         }
+        process.sessions.threadChanges += 1
         cluster.post(.requested(request), to: place.node, shard: target)
     }
 
@@ -165,6 +169,8 @@ final class SessionHost: ClientHost {
     func intents(of id: TransactionID) -> [TransactionDecision.Write] {
         state.plane.intents(of: id)
     }
+
+    func locate(_ key: ObjectKey) -> KeyPlace { state.plane.locate(key) }
 
     func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach {
         state.plane.reach(ofWriteTo: key, consistency)

@@ -40,6 +40,8 @@ extension NodeLoop {
         case .waitNotice(let notice):
             sessions.withHost(of: notice.waiter) { $0.desk.notify(notice) }
         case .recoverTransaction(let id): sessions.desk.recover(id)
+        case .runTransaction(let request, let number):
+            sessions.desk.runForwarded(request, number: number)
         case .runForwardedBlock(let words, let database, let origin):
             sessions.desk.runForwardedBlock(words, in: database, for: origin)
         case .sendToShard(let target, let message):
@@ -123,7 +125,8 @@ extension NodeLoop {
             cluster.changes.append(change)
             sessions.desk.feed.take(change)
         case .write, .requestSync, .describe, .horizonMoved, .peerTimedOut, .hintNotice,
-            .heldBack, .waitNotice, .recoverTransaction, .runForwardedBlock, .sendToShard:
+            .heldBack, .waitNotice, .recoverTransaction, .runTransaction, .runForwardedBlock,
+            .sendToShard:
             break
         }
     }

@@ -17,6 +17,7 @@ struct Recovery {
     /// How long after its last slow pass a loop may still shed load.
     private static let overloadMs: UInt64 = 1500
     private static let restMsMax: UInt64 = 20_000
+    private static let intentsMsMax: UInt64 = 5000
     private static let comparingMsMax: UInt64 = 60_000
     static let purgingMsMax = 30_000
     /// How long a restored single node listens for other members before it serves.
@@ -44,6 +45,7 @@ struct Recovery {
         if let topology = cluster.epochs.newest { cluster.follow(topology) }
         // A write that was just acknowledged may still be on its way to other replicas.
         cluster.wait(ms: 100)
+        awaitIntents()
         guard deliversHints() else { return }
         scene.settledNs = cluster.timeNs
         cluster.observer?(.drained)
@@ -60,8 +62,16 @@ struct Recovery {
             guard cluster.sweepExpired() else { break }
             cluster.wait(ms: 50)
         }
+        awaitIntents()
         awaitEmptyQueues()
         if comesToRest() { scanner.countKeys() }
+    }
+
+    /// A replica that has missed a notice finishes its intent after a second, once it is verified.
+    private func awaitIntents() {
+        cluster.wait(msMax: Self.intentsMsMax, stepMs: 100) {
+            cluster.shards.allSatisfy { $0.plane.occupancy != .locked }
+        }
     }
 
     /// A fetch whose request was lost pins its entry until it times out, and background work may

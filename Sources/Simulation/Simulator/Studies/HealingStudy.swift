@@ -213,7 +213,8 @@ struct HealingCluster {
             send(message, to: node, by: view, from: index)
         case .answer(let link, let message, _):
             send(message, to: NodeNumber(rawValue: UInt16(link.rawValue)), by: nil, from: index)
-        case .bulk, .write, .reply, .heldBack, .waitNotice, .recoverTransaction, .runForwardedBlock,
+        case .bulk, .write, .reply, .heldBack, .waitNotice, .recoverTransaction, .runTransaction,
+            .runForwardedBlock,
             .sendToShard,
             .requestSync,
             .hintNotice, .describe, .keyChanged,

@@ -143,6 +143,7 @@ final class SessionHarness: ClientHost {
     func letsClientGoOn() -> Bool { !isStorageBehind }
     func submit(_ request: consuming Request) { requests.append(request) }
     func intents(of id: TransactionID) -> [TransactionDecision.Write] { storedIntents }
+    func locate(_ key: ObjectKey) -> KeyPlace { KeyPlace() }
     func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach { WriteReach() }
     var cutState = CutState()
     var journalExtents: [JournalExtent]?

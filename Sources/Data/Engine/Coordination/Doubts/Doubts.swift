@@ -50,6 +50,8 @@ struct Doubt: Sendable {
         guard case .forward(_, let endsNs) = subject else {
             return isHopeless || nowNs >= command.deadlineNs
         }
+        // A transaction may have waited for its locks beyond its deadline.
+        guard wasAsked || isHopeless || !command.request.isHosted else { return false }
         return !isAsked && nowNs >= (isHopeless && !wasAsked ? endsNs : command.deadlineNs)
     }
 
@@ -143,7 +145,7 @@ struct Doubts: Sendable {
         guard case .forward(var ticket, _) = doubt.subject else { return request }
         ticket.isRetry = true
         request.ticket = ticket
-        if !command.waitsForOutcome {
+        if !command.waitsForOutcome, !command.request.isHosted {
             request.consistency.setWait(
                 ms: context.remainingMs(until: command.deadlineNs), like: doubt.consistency)
         }

@@ -106,7 +106,7 @@ enum Evaluator {
         case .dynamoDelete(let token): evaluation = put(nil, token, &cached, request, &context)
         case .evict(let version):
             evaluation = evict(request.key, cached.object, version: version, &context)
-        case .step: fatalError("a step is no command")
+        case .step, .transaction, .receipt: fatalError("a part of a transaction is no command")
         case nil, .dynamoImport, .optimisticRead:
             if request.countsAsUse {
                 cached.usedSeconds = UInt32(truncatingIfNeeded: context.now.wallMs / 1000 + 1)

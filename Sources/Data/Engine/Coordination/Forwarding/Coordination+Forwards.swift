@@ -67,9 +67,9 @@ extension Coordination {
         let (taken, hasEnded) = forwarding.takeTicketed(from: lane, &queues, &replies, &context)
         for (command, subject, mayRun) in taken {
             context.counters.inquiries += 1
-            // A step's branch is with its coordinator, so a retry can only look for its receipt.
+            // A transaction's state is with its coordinator, so a retry only looks for its receipt.
             let operation =
-                mayRun && !command.request.continuesBranch
+                mayRun && !command.request.continuesBranch && !command.request.isHosted
                 ? command.request.operation : Settlement.operation
             doubts.add(
                 Doubt(subject, askedBy: operation, [.init(command: command, reply: .null)]))

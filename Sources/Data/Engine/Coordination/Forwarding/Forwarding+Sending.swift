@@ -90,7 +90,9 @@ extension Forwarding {
         return bestReplica(for: id, nil, except: slow, &queues, &context)
     }
 
-    /// The fittest and fastest primary, or else fallback, that has not refused the command.
+    /// The fittest primary, or else fallback, that has not refused the command. Among equals that
+    /// is the fastest, but the first for a write that is proposed: coordinators that alternate
+    /// need a locking round each.
     private mutating func bestReplica(
         for id: EntryID, _ preferred: NodeNumber?, except slow: NodeNumber?,
         _ queues: inout KeyQueues, _ context: inout ShardContext
@@ -102,6 +104,12 @@ extension Forwarding {
             for place in context.routing.reachableFallbacks(of: replicas) { order.append(place) }
         }
         let isBegin = queues[id].command.request.opensBranch
+        var preferred = preferred
+        if preferred == nil, queues[id].command.request.operation.kind != .read,
+            context.routing.usesBallots, context.isOrdered(key), !context.isGlobal(key)
+        {
+            preferred = latencies.firstPrompt(of: replicas, context)
+        }
         var best: (node: NodeNumber?, fitness: Fitness) = (nil, .unreachable)
         for index in 0..<order.count {
             let node = replicas.nodes[order[index]]
@@ -213,7 +221,7 @@ extension Forwarding {
         else { return false }
         return request.continuesBranch
             ? request.operation.transactionStep?.kind == .commit(record: nil)
-            : request.locksKey && !request.opensBranch
+            : request.isHosted || request.locksKey && !request.opensBranch
                 || request.isOrderedAssignment(among: replicas, context)
     }
 
@@ -305,7 +313,10 @@ extension Forwarding {
         }
         replies.respond(to: queues[id].command.request.origin, reply, &context)
         if bytes.count > Receipts.keptReplySizeMax,
-            requests.look(number, { $0?.ticket != nil }) || queues[id].command.request.ticket != nil
+            requests.look(number, { $0?.ticket != nil })
+                || queues[id].command.request.ticket != nil,
+            !queues[id].command.request.isHosted
+                || ForwardedTransaction.Result(success: reply)?.hasReceipt == true
         {
             replies.notices.post(.releaseReceipts(queues[id].command.request.key), &context)
         }

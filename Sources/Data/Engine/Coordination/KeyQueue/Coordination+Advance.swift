@@ -29,12 +29,6 @@ extension Coordination {
         case forward
     }
 
-    struct DirectWrite {
-        let mutation: Mutation
-        let reply: Reply
-        let handle: CacheHandle
-        let replicas: ReplicaSet
-    }
     /// What a lane has gained by waiting.
     struct Turn {
         /// The pinned entry that it has waited for.

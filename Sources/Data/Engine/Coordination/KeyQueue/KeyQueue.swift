@@ -63,6 +63,8 @@ struct KeyLane: Sendable {
         /// Of transactions that have their lock.
         case steps
         case recoveries
+        /// No round of the key serves them.
+        case transactions
     }
 
     let queue: QueueID

@@ -99,6 +99,7 @@ struct KeyQueues: Sendable {
     @inline(__always)
     private static func purpose(of request: Request) -> KeyLane.Purpose {
         if injected(.queuesStepsBehindWaiters), request.continuesBranch { return .commands }
+        if request.isHosted { return .transactions }
         return request.continuesBranch ? .steps : request.isRecovery ? .recoveries : .commands
     }
 

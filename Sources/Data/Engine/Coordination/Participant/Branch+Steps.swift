@@ -1,6 +1,8 @@
 internal import MartletCommands
 internal import MartletEssentials
+internal import MartletInjection
 internal import MartletObjects
+internal import MartletPeerProtocol
 internal import MartletRESP
 internal import MartletReplication
 
@@ -25,8 +27,8 @@ extension Branch {
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
         var scope = EvaluationScope(
-            hasSeenAll: isComplete || round.isDirect && !hasWrites, isInBranch: true,
-            hasOwnClock: hasWrites)
+            hasSeenAll: isComplete || round.isDirect && staged.lastDot == nil, isInBranch: true,
+            hasOwnClock: staged.lastDot != nil)
         var (evaluation, needsReserve) = (evaluate(request, in: scope, &context), false)
         if usesReserve, case .reply(CoordinationError.diskFull, _) = evaluation {
             (evaluation, needsReserve) = (
@@ -49,8 +51,7 @@ extension Branch {
             }
             context.counters.noteRead(request, isFound: isFound)
             result = reply
-        // A majority would choose it, and the rest would not confirm what it has left out.
-        case .write where hasSkippedWrite: return TransactionStep.lost
+
         case .write(let reply, let mutation):
             let existed = staged.entry.object.isLive(nowMs: context.ttlClockMs(at: nowMs))
             stage(mutation, &self, &context)
@@ -82,6 +83,28 @@ extension Branch {
             usesReserve
             ? StepResult.Run.Space(growth: growth, needsReserve: needsReserve) : nil
         return runResult(result, space: space).reply
+    }
+
+    /// Makes a `ForwardedTransaction`'s result a part of the key's next version, unless a retry has
+    /// ruled its ticket out. The base is current if that version is chosen.
+    @inline(never)
+    mutating func keepReceipt(
+        _ result: Reply, for ticket: Ticket?, _ context: borrowing ShardContext
+    ) -> Reply {
+        let (scope, versions, nowMs) = (
+            context.scope(of: key), staged.base.versions, context.now.wallMs
+        )
+        var all = receipts ?? Receipts(decoding: versions.receipts(in: scope), nowMs: nowMs)
+        var finding = ticket.map { all.find($0, orIn: versions, besides: scope, nowMs: nowMs) }
+        if injected(.hostIgnoresReceipts) { finding = .absent }
+        guard let ticket, finding == .absent, !round.ballot.isZero,
+            round.isDirect || round.hasMajority
+        else {
+            return runResult(ForwardedTransaction.declined).reply
+        }
+        all.record(result, for: ticket)
+        receipts = all
+        return runResult(.ok).reply
     }
 
     @inline(__always)

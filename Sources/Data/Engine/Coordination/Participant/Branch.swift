@@ -25,6 +25,8 @@ struct Branch: InFlight {
     var preparation: UInt64 = 0
     /// The digest of its base, if it is direct.
     var baseFingerprint: UInt64 = 0
+    /// Those of its base and its own; nil unless it has recorded one.
+    var receipts: Receipts?
     var isRecovering = false
     var isRenewable = true
     /// Whether every primary has shown its copy.
@@ -64,9 +66,10 @@ struct Branch: InFlight {
         guard hasWrites, !round.ballot.isZero else { return }
         let scope = context.scope(of: key)
         staged.stamp(
-            .init(
-                scope: scope, ballot: round.ballot,
-                receipts: staged.base.versions.receipts(in: scope)))
+            receipts?.version(at: round.ballot, in: scope, context)
+                ?? .init(
+                    scope: scope, ballot: round.ballot,
+                    receipts: staged.base.versions.receipts(in: scope)))
     }
 
     /// The result of a `run` step whose operation has replied with `output`.
@@ -78,7 +81,8 @@ struct Branch: InFlight {
     var key: ObjectKey { staged.entry.key }
     /// Whether the driver has its record, and may commit that through any node.
     var isPrepared: Bool { record != nil }
-    var hasWrites: Bool { staged.lastDot != nil }
+    /// A receipt changes only its version.
+    var hasWrites: Bool { staged.lastDot != nil || receipts != nil }
 
     /// Whether it has writes that no intent or decision protects from others.
     var commitsByProposal: Bool { round.plan.isProposing && hasWrites && !isPrepared }

@@ -102,7 +102,10 @@ extension Coordination {
         _ context: inout ShardContext
     ) {
         let (branch, request) = (participant.branches[at: index], command.request)
-        guard store.isUndisturbed(request.key), branch.isCurrent(&locks, &store) else {
+        // A majority would choose it, and the rest would not confirm what it has left out.
+        guard store.isUndisturbed(request.key), branch.isCurrent(&locks, &store),
+            !branch.hasSkippedWrite
+        else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
         let size = branch.staged.base.payloadSize

@@ -92,10 +92,12 @@ struct Intents: Sendable {
     /// The same, unless the object has that write already.
     @inline(never)
     func isPrepared(_ key: ObjectKey, beyond object: borrowing Object) -> Bool {
-        let known = object.context
+        let (known, version) = (object.context, object.versions.highest)
         return find(key) {
             !$0.isInDoubt
-                && (try? Object(headOfSent: $0.record)).map { known.includes($0.context) } != true
+                && (try? Object(headOfSent: $0.record)).map {
+                    known.includes($0.context) && $0.versions.highest <= version
+                } != true
         } != nil
     }
 

@@ -15,6 +15,7 @@ internal import MartletReplication
 struct Participant: Sendable {
     var branches = Branches()
     var preparations = Preparations()
+    var hosted = HostedTransactions()
 
     // MARK: Beginning
 
@@ -147,6 +148,9 @@ struct Participant: Sendable {
         guard case .run(let operation, let command) = step.kind else {
             fatalError("the step runs nothing")
         }
+        if case .receipt(let result, let number) = operation.engineOperation {
+            return branches[at: index].keepReceipt(result, for: hosted.ticket(of: number), context)
+        }
         var inner = request
         inner.operation = operation
         branches[at: index].setClock(step.nowMs)
@@ -250,7 +254,10 @@ struct Participant: Sendable {
         _ change: Routing.Change, _ locks: inout LockService, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if change.isFlush { locks.intents.removeAll(of: nil, &context) }
+        if change.isFlush {
+            locks.intents.removeAll(of: nil, &context)
+            hosted.noteFlush()
+        }
         guard change.isFlush || !change.isMove else { return }
         // After a mere reordering its transaction may still commit, and must keep its locks.
         endAll(

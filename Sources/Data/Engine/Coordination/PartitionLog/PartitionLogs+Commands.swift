@@ -63,6 +63,7 @@ extension PartitionLogs {
         switch request.operation.engineOperation {
 
         case .dynamoImport, .evict: return Evaluator.unfit
+        case .transaction, .receipt: return ForwardedTransaction.declined
         case .step(let step):
             if case .run(let inner, _) = step.kind, !inner.mayRunInTransaction {
                 return CoordinationError.blockNotAtomic

@@ -2,7 +2,16 @@ internal import MartletCommands
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletObjects
+internal import MartletRESP
 internal import MartletRecords
+
+/// A write that was evaluated on this node's copy alone.
+struct DirectWrite {
+    let mutation: Mutation
+    let reply: Reply
+    let handle: CacheHandle
+    let replicas: ReplicaSet
+}
 
 /// Moving commands from their queue into a proposal, and back.
 ///

@@ -107,6 +107,7 @@ struct ProposalDraft {
                 branch.staged, handle, first: command, branch.round,
                 needsLock: !branch.round.isDirect, context))
         (proposal.writeCount, proposal.needs) = (1, branch.needs)
+        if let receipts = branch.receipts { proposal.receipts = receipts }
         if context.feed.isOn { proposal.changes = [(command.request.origin, branch.events)] }
         recipients.reply = proposal.record(
             StepResult.Commit.branchStored.reply, of: command.request)

@@ -60,6 +60,19 @@ struct PeerLatencies: Sendable {
             && peer.cost(nowNs: nowNs) > 2 * peers[best].cost(nowNs: nowNs) ? last : nil
     }
 
+    /// The first other primary that serves, and has not been slow lately.
+    func firstPrompt(of replicas: ReplicaSet, _ context: borrowing ShardContext) -> NodeNumber? {
+        for node in replicas.nodes[..<replicas.primaries]
+        where node != context.routing.node && context.routing.fitness(of: node) == .serving
+            && !context.isSlow(node)
+        {
+            let pace = peers[Int(node.rawValue)]
+            let costMax = SlowPeers.slowNs * UInt64(1 + pace.outstanding)
+            if pace.fadingCost(nowNs: context.now.monotonicNs) < costMax { return node }
+        }
+        return nil
+    }
+
     // MARK: Replica selection
 
     /// Of latency and outstanding requests. Each step down in fitness costs four times as much.

@@ -85,11 +85,10 @@ extension ReplicaService {
             keepHint(
                 request(id, key), record, for: target, wantsDurability: wantsDurability, &store,
                 &context)
-        case .epochWanted(let id):
-            context.effects.append(
-                .answer(link, .epochTold(id: id, epoch: context.routing.epoch), after: .none))
+
         case .inquiry, .batch: message.declineForPreviousRelease(link, &context)
         case .forward, .handoff, .hintsWanted, .tree, .wait, .bound, .log, .execute, .control,
+            .epochWanted,
             .wrote, .wroteBeside,
             .handedOver, .hintsKept, .treeTold, .epochTold, .shown, .outbid, .batchServed, .same,
             .differs,

@@ -6,6 +6,12 @@ internal import MartletPeerProtocol
 internal import MartletRESP
 internal import MartletRecords
 
+/// What a stage gives the next one, or the `Step` that ends the attempt.
+enum Passage<Result> {
+    case pass(Result)
+    case stop(Coordination.Step)
+}
+
 /// The stages of a command, in the one order in which every command passes them:
 ///
 ///     route      which node coordinates it
@@ -17,10 +23,6 @@ internal import MartletRecords
 /// Each stage lets the command pass, or returns the `Step` that ends the attempt. A write then goes
 /// on to `replicate` and `answer`.
 extension Coordination {
-    enum Passage<Result> {
-        case pass(Result)
-        case stop(Step)
-    }
 
     mutating func attempt(
         _ command: PendingCommand, isCleared: Bool, _ turn: Turn, _ store: inout ReplicaStore,
@@ -32,6 +34,10 @@ extension Coordination {
         case .stop(let step): return step
         }
         if let step = admit(command, replicas, &store, &context) { return step }
+        guard !command.request.isHosted else {
+            participant.hosted.start(command.request, replicas, &replies, &context)
+            return .done
+        }
         switch load(command, replicas, turn, &store, &context) {
         case .pass(let found): handle = found
         case .stop(let step): return step
@@ -309,6 +315,7 @@ extension Coordination {
             return executeDirectly(command, handle, replicas, &store, &context)
                 ?? .lock(handle, replicas)
         case .plain, .streamedRead, .stateDependent: break
+        case .transaction: fatalError("a forwarded transaction has loaded its key")
         }
         guard command.needsRead(replicas) else {
             runAlone(command, on: handle, replicas, &store, &context)

@@ -16,6 +16,8 @@ extension Request.Kind {
         static let continuesBranch = Traits(rawValue: 8)
         static let sharesProposals = Traits(rawValue: 16)
         static let streamsReply = Traits(rawValue: 32)
+        /// It needs its key's loop, but not its object.
+        static let isHosted = Traits(rawValue: 64)
     }
 
     @inline(__always) var traits: Traits {
@@ -26,6 +28,7 @@ extension Request.Kind {
         case .stateDependent: [.locksKey, .sharesProposals]
         case .begin: [.locksKey, .opensBranch]
         case .step: [.continuesBranch]
+        case .transaction: [.isHosted]
         }
     }
 }
@@ -35,6 +38,7 @@ extension Request {
     @inline(__always) var opensBranch: Bool { kind.traits.contains(.opensBranch) }
     @inline(__always) var continuesBranch: Bool { kind.traits.contains(.continuesBranch) }
     @inline(__always) var streamsReply: Bool { kind.traits.contains(.streamsReply) }
+    @inline(__always) var isHosted: Bool { kind.traits.contains(.isHosted) }
     @inline(__always) var isTransactionStep: Bool { opensBranch || continuesBranch }
     @inline(__always) var isBlindWrite: Bool {
         kind.traits.contains(.isUnlocked) && operation.kind == .blindWrite
@@ -55,6 +59,8 @@ extension Request {
             kind = if case .begin = step.kind { .begin } else { .step }
         } else if ticket?.isRetry == true || operation.isSettlement {
             (kind, isRecovery) = (.stateDependent, true)
+        } else if operation.isTransaction {
+            kind = .transaction
         } else {
             lockIfOrdered(context)
         }

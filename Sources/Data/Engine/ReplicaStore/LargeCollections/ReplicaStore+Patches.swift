@@ -65,7 +65,11 @@ extension ReplicaStore {
         -> Received
     {
         guard !ObjectPatch.isPatch(record) else { return complete(record, from: node, for: handle) }
-        guard let object = try? Object(decoding: record) else { return .corrupt }
+        let object =
+            Object.isWholeCollection(record: record.span)
+            ? withObject(handle) { try? Object(decoding: record, after: $0) }
+            : try? Object(decoding: record)
+        guard let object else { return .corrupt }
         return .delta(Delta(head: object, headRecord: record))
     }
 

@@ -14,7 +14,7 @@ struct SlowPeers: Sendable {
         var slowUntilNs: UInt64 = 0
     }
 
-    fileprivate static let slowNs: UInt64 = 80_000_000
+    static let slowNs: UInt64 = 80_000_000
     /// How long one slow response counts, and how long a lost one does.
     private static let memoryNs: UInt64 = 3_000_000_000
 
