@@ -54,6 +54,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case repeatsDoubtfulProposals, reusesDoubtfulDots, unverifiedReplicaAccepts
     case fallsBackWhenSlow, keepsNoReceipts, ignoresReleases
     case hostIgnoresReceipts, hostsPastFlush, confirmsHeldEpoch
+    case readsPassDoubts, movesPastLastIntent
     case proposesAfterReads
     case mergesOnAcceptance, ignoresPromises, forgetsPromises, skipsAdoption, readsPassIntents
     case directBesideIntent, retryRepliesAtOnce, forgetsAcceptances, keepsStaleGrants

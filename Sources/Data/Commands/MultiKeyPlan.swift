@@ -170,8 +170,11 @@ public struct MultiKeyPlan: Sendable {
         command = pop
     }
 
-    /// Notifies a blocking plan that its client has gone. A transaction runs to its end.
-    public mutating func abandon() { if !isTransaction { updateBlocking { $0.abandon() } } }
+    /// Notifies a blocking plan that its client has gone. Any other runs to its end, such as the
+    /// transaction or the refusal that has replaced an attempt.
+    public mutating func abandon() {
+        if command is any BlockingCommand { updateBlocking { $0.abandon() } }
+    }
 
     private mutating func updateBlocking(_ change: (inout any BlockingCommand) -> Void) {
         guard var blocking = command as? any BlockingCommand else {

@@ -9,6 +9,7 @@ import MartletPeerProtocol
 import MartletPlacement
 import MartletRESP
 import MartletRecords
+import MartletReplication
 import Testing
 
 @testable import MartletEngine
@@ -23,7 +24,8 @@ private enum CounterExamples {
         (.learnsFromMinority, ownIntentThatHasLost), (.retryOvertakesWrite, retryBehindLaterWrite),
         (.takesEarlierAttemptsReply, lateReplyOfFirstAttempt),
         (.purgesDoubtfulKeys, purgeDuringDoubt),
-        (.movesPastIntents, intentOfEarlierEpoch),
+        (.movesPastIntents, intentOfEarlierEpoch), (.movesPastLastIntent, intentOfLostMajority),
+        (.readsPassDoubts, readBehindDoubt), (.runsWithoutMajority, readDuringMove),
         (.ignoresPromises, { try lateProposal(restartsAcceptor: false) }),
         (.forgetsPromises, { try lateProposal(restartsAcceptor: true) }),
         (.skipsAdoption, { try lostNotice(then: "INCR k", gives: "2") }),
@@ -124,6 +126,75 @@ private enum CounterExamples {
         let plane = try stage.test.plane(2)
         return plane.store.acceptor.oldestEpoch(plane.context) < plane.context.routing.epoch
     }
+    /// The only other replica is forgotten, so this intent may be all that is left of a write.
+    static func intentOfLostMajority() throws -> Bool {
+        let stage = try StagedCluster(nodes: 4, n: 2)
+        let key = stage.test.keys { !$0.contains(1) }[0]
+        let (lost, survivor) = (stage.test.replicas(key)[0], stage.test.replicas(key)[1])
+        try stage.send("SET other 1", at: 1)
+        try stage.sendUntilProposed("SET \(key) v", at: lost)
+        stage.hold(from: [survivor], to: [lost])
+        stage.pass(from: [lost], to: [survivor])
+        stage.cluster.crash(lost, losesPower: true)
+        stage.releaseAll()
+        let (cluster, id) = (stage.cluster, stage.cluster[lost].description.id)
+        _ = cluster.wait(msMax: 60_000, stepMs: 1) {
+            if cluster.timeNs / 1_000_000 % 500 == 0 {
+                cluster.governance.propose(.forget([id]), at: 1)
+            }
+            return (try? stage.test.plane(survivor))?.context.routing.isLost(cluster[lost].number)
+                == true
+        }
+        let plane = try stage.test.plane(survivor)
+        try #require(plane.context.routing.isLost(cluster[lost].number))
+        try #require(!plane.store.acceptor.isEmpty)
+        return plane.store.acceptor.oldestEpoch(plane.context) < plane.context.routing.epoch
+    }
+
+    /// Two of three primaries are left, which are no majority of the next set.
+    static func readDuringMove() throws -> Bool {
+        let stage = try StagedCluster()
+        func leavesSecondNode(_ key: String, at node: Int) -> Bool {
+            guard var plane = try? stage.test.plane(node) else { return false }
+            let replicas = plane.context.routing.replicas(of: ObjectKey(Array(key.utf8)))
+            let place = replicas.holderPlace(of: stage.cluster[2].number) ?? 0
+            return replicas.primaries == 3 && replicas.nextPrimaries?.contains(place) == false
+        }
+        try stage.send("SET other 1", at: 1)
+        stage.cluster.governance.propose(.replicate(n: 2), at: 1)
+        var found: String?
+        _ = stage.cluster.wait(msMax: 10_000, stepMs: 1) {
+            found = (0..<20).map { "k\($0)" }.first { key in
+                stage.nodes.allSatisfy { leavesSecondNode(key, at: $0) }
+            }
+            return found != nil
+        }
+        let key = try #require(found)
+        let (client, _) = try stage.sendUntilProposed("CONSISTENCY PW 2; SET \(key) v", at: 3)
+        stage.pass(from: [3], to: [1])
+        try #require(try stage.reply(client) == "OK")
+        for node in [1, 2] { _ = stage.cluster.network.takeHeld(.init(from: 3, to: node)) }
+        stage.cluster.crash(3, losesPower: true)
+        stage.releaseAll()
+        stage.cluster.wait(ms: 300)
+        return try stage.test.ask("DCALL PR 2 DO GET \(key)", at: 1) != .null
+    }
+
+    /// When the `SET` becomes a doubt, another connection's read is first to start a round.
+    static func readBehindDoubt() throws -> Bool {
+        let stage = try StagedCluster()
+        let (client, _) = try stage.sendUntilProposed("CLIENT PIPELINE-ORDER KEY; SET k v", at: 1)
+        try stage.send("GET k", at: 1)
+        try stage.test.send("GET k", on: client)
+        stage.cluster.wait(ms: 1)
+        for node in [2, 3] {
+            _ = stage.cluster.network.takeHeld(.init(from: 1, to: node))
+            stage.cluster.mail.reconnect(1, node)
+        }
+        stage.releaseAll()
+        return try stage.reply(client) == "v"
+    }
+
     /// Node 2 has promised node 3's ballot when a lower one arrives.
     static func lateProposal(restartsAcceptor: Bool) throws -> Bool {
         let stage = try StagedCluster()
@@ -300,6 +371,7 @@ private enum CounterExamples {
         stage.releaseAll()
         #expect(try stage.test.plane(3).coordination.locks.keyLocks.isEmpty)
     }
+
     @Test func `a version adds at most 16 bytes to a record`() throws {
         let stage = try StagedCluster()
         try stage.send("SET k v", at: 1)

@@ -150,6 +150,12 @@ import Testing
         cluster.wait(ms: 20)
         for envelope in late { cluster.mail.planArrival(envelope) }
         let reply = try stage.reply(client)
+        if event == .flush {
+            cluster.wait(ms: 500)
+            for node in 1...3 {
+                #expect(try stage.test.plane(node).coordination.locks.keyLocks.isEmpty)
+            }
+        }
         cluster.post(.spaceChanged(isLow: false), to: 3, shard: 0)
         cluster.wait(ms: 15_000)
         #expect(reply == "OK" || event == .flush)

@@ -153,35 +153,47 @@ import Testing
     func `a host that was given up does not commit, and only with its rule`(bug: InjectedBug) throws
     {
         func play() throws -> Bool {
-            let scene = try Scene()
-            let (stage, script) = (scene.stage, scene.text("[INCR #b]"))
-            try stage.send(script, at: 1)
+            let (scene, flushes) = (try Scene(), bug == .hostsPastFlush)
+            // After a flush, only a transaction on several keys knows that it has not committed.
+            let block = scene.text("MULTI; INCR #b; \(flushes ? "INCR #c; " : "")EXEC")
+            let stage = scene.stage
+            try stage.send(block, at: 1)
             stage.cluster.wait(ms: 2000)
             stage.hold(from: [scene.home], to: stage.nodes)
-            let reply = try stage.ask(script, at: 1)
-            if bug == .hostsPastFlush {
+            let reply = try stage.ask(block, at: 1)
+            if flushes {
                 stage.cluster.governance.flush(at: 1)
                 stage.cluster.wait(ms: 100)
             }
             stage.releaseAll()
             stage.cluster.wait(ms: 5000)
-            return try reply == "[2]"
-                && stage.ask(scene.text("INCR #b"), at: 1) == (bug == .hostsPastFlush ? "1" : "3")
+            return try reply.hasPrefix("[2")
+                && stage.ask(scene.text("INCR #b"), at: 1) == (flushes ? "1" : "3")
         }
         #expect(try play())
         #expect(try !injecting(bug, play))
     }
 
-    @Test func `a script that needs its client's node runs there from then on`() throws {
+    @Test func `a script that needs its client's node is not forwarded again at once`() throws {
         let scene = try Scene()
         let script = scene.text("[INCR #b, DBSIZE]")
         let scripts = try #require(scene.stage.cluster[scene.home].process).sessions.hosts[0].desk
             .scripts
         let runs = try (1...3).map { count in
-            #expect(try scene.stage.ask(script, at: 1) == "[\(count), 2]")
+            let reply = try scene.stage.ask(script, at: 1)
+            #expect(reply == "[\(count), 2]")
             return scripts.runCount
         }
         #expect(runs[0] > 0 && runs[2] == runs[0] && scripts.abortCount == 0)
+    }
+
+    @Test func `a long script is aborted when its client is gone`() throws {
+        let scene = try Scene()
+        let client = try scene.stage.send(scene.text("[INCR #b, SLEEP 500]"), at: 1)
+        scene.stage.cluster.wait(ms: 100)
+        client.close()
+        scene.stage.cluster.wait(ms: 2000)
+        #expect(try scene.stage.ask(scene.text("GET #b"), at: 1) == "0")
     }
 
     @Test func `a script's error and its writes come back unchanged`() throws {

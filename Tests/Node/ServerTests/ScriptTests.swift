@@ -81,8 +81,10 @@ extension ProcessTests {
 
         private func checkSharedCode(_ clients: [TestClient]) throws {
             // `EVAL` leaves the script only in its own node's memory.
-            try clients[0].run("EVAL", "return 1+1", "0")
             let sha = "a27e7e8a43702b7046d4f6a7ccf5b60cef6b9bd9"
+            try clients[0].send(inline: "EVALSHA \(sha) 0", "EVAL 'return 1+1' 0")
+            #expect(error(try clients[0].reply()).hasPrefix("NOSCRIPT"))
+            #expect(try clients[0].reply() == .integer(2))
             try clients[0].run("FUNCTION", "LOAD", Self.library)
             for line in ["MULTI", "SET n 4", "EVALSHA \(sha) 0", "FCALL bump 1 n", "GET n"] {
                 try clients[1].say(line)

@@ -28,6 +28,8 @@ extension ClientSession {
                 }
             }
             start(new, .list(words), bytes: size)
+            // It looks for the script later, and must not find one that a later command has loaded.
+            if program == nil { holdBack() }
         } catch {
             answer(error.reply)
         }

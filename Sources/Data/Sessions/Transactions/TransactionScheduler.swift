@@ -196,6 +196,7 @@ final class TransactionScheduler {
 
     func secondPassed() {
         hotKeys = KeyTable()
+        forwarder.secondPassed()
         for driver in drivers { driver.secondPassed() }
     }
 

@@ -242,6 +242,12 @@ extension InjectedBug {
                 test: "BallotTests")
         case .purgesDoubtfulKeys:
             Row("a purge does not wait for a proposal in doubt", test: "BallotTests")
+        case .readsPassDoubts:
+            Row(
+                "a read shares a round although its connection's write is in doubt",
+                test: "BallotTests")
+        case .movesPastLastIntent:
+            Row("a move does not wait for an intent whose majority is lost", test: "BallotTests")
         case .movesPastIntents:
             Row("a move does not wait for the intents of earlier stages", test: "BallotTests")
         case .commitsWithoutVersion:

@@ -19,7 +19,7 @@ final class FenceChecker: Checker {
         case .followed(_, let topology): topologies[topology.epoch] = topology
         case .adopted(let loop, let topology): checkFlights(of: loop, topology, scene)
         case .heardAcross(let node, let epoch, let message, let header, let effects):
-            if effects.contains(where: \.refusesEpoch) {
+            if effects.contains(where: { $0.refusesEpoch(of: message) }) {
                 checkRefusal(message, header, epoch, scene)
             }
             guard let key = message.key,
@@ -90,8 +90,9 @@ extension PeerMessage {
 }
 
 extension ShardEffect {
-    fileprivate var refusesEpoch: Bool {
-        if case .answer(_, .refused(_, .epoch), _) = self { true } else { false }
+    fileprivate func refusesEpoch(of request: PeerMessage) -> Bool {
+        guard case .answer(_, .refused(let id, .epoch), _) = self else { return false }
+        return id == request.requestID
     }
 
     /// Whether it does something with a request but to refuse it.

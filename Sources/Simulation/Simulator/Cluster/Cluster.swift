@@ -124,6 +124,8 @@ final class Cluster {
     private(set) var clockErrors = ClockErrors()
     /// How long a message has taken at most.
     var slowestMessageNs: UInt64 = 0
+    /// When the last of the messages that a fault has made very late arrives.
+    var lastStragglerNs: UInt64 = 0
     /// When the network has last duplicated a frame.
     var duplicatedNs: UInt64 = 0
 

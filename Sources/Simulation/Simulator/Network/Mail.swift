@@ -150,6 +150,7 @@ struct Mail {
         {
             noteOutage(envelope, forNs: delayNs)
         }
+        if isStraggler { cluster.lastStragglerNs = max(cluster.lastStragglerNs, arrivalNs) }
         cluster.plan(.arrival(envelope), inNs: arrivalNs - cluster.timeNs)
         return arrivalNs
     }

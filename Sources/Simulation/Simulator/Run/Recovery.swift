@@ -99,6 +99,7 @@ struct Recovery {
             if cluster.clients.openCount > 0 || workloads.contains(where: \.isBusy) {
                 return "a request has no reply"
             }
+            if cluster.timeNs < cluster.lastStragglerNs { return "a message is very late" }
             if !areAllAlive { return "a member is suspected or declared dead" }
             if cluster.mayChange { return "a topology change is pending" }
             return cluster.hasTransactions ? "a transaction is unfinished" : nil

@@ -15,7 +15,7 @@ extension Coordination {
     var commandCount: Int {
         queues.count + writes.commandCount + storeWaiters.commandCount + logs.replyCount
             + writes.remote.commandCount
-            + doubts.commandCount
+            + doubts.commandCount - doubts.askedCount
     }
 
     /// A full shard takes only reads that it can answer at once.

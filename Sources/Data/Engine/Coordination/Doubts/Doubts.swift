@@ -81,6 +81,8 @@ struct Doubts: Sendable {
     /// How many proposals of each key are in doubt.
     private var proposed: [ObjectKey: Int] = [:]
     private(set) var commandCount = 0
+    /// The doubts whose requests are in flight. Each of those takes the room of one member.
+    private(set) var askedCount = 0
 
     @inline(__always) var isEmpty: Bool { all.isEmpty }
     /// Oldest first.
@@ -137,6 +139,7 @@ struct Doubts: Sendable {
         else { return nil }
         all[number]?.isAsked = true
         all[number]?.wasAsked = true
+        askedCount += 1
         var request = Request(
             origin: .recovery(number), key: doubt.key, operation: doubt.operation,
             consistency: doubt.consistency)
@@ -158,7 +161,10 @@ struct Doubts: Sendable {
         return numbers.filter { if case .proposal = all[$0]?.subject { true } else { false } }
     }
 
-    mutating func noteUnanswered(_ number: UInt64) { all[number]?.isAsked = false }
+    mutating func noteUnanswered(_ number: UInt64) {
+        if all[number]?.isAsked == true { askedCount -= 1 }
+        all[number]?.isAsked = false
+    }
 
     private mutating func count(_ doubt: Doubt, by step: Int) {
         func add<Key>(to counts: inout [Key: Int], _ key: Key) {
@@ -167,6 +173,7 @@ struct Doubts: Sendable {
             counts[key] = count == 0 ? nil : count
         }
         commandCount += step * doubt.members.count
+        if doubt.isAsked { askedCount += step }
         for member in doubt.members {
             add(to: &connections, ConnectionKey(member.command.request.origin, doubt.key))
         }

@@ -216,11 +216,7 @@ extension StoreWaiters {
                 let ballot = store.acceptor[key]?.proposal.ballot
             else { return false }
             let replicas = context.routing.replicas(of: key)
-            var left = PlaceSet()
-            for place in 0..<replicas.holders where !context.routing.isLost(replicas.nodes[place]) {
-                left.insert(place)
-            }
-            guard replicas.holders == 1 || !replicas.isMajority(left) else {
+            guard replicas.holders == 1 || context.routing.isMajorityLost(replicas) else {
                 return context.hasMajority(replicas)
             }
             // The only replica is a majority. And once a majority is lost for good, this may be the

@@ -255,6 +255,13 @@ struct LockService: Sendable {
         }
     }
 
+    /// A flush has voided every prepared write. No release follows for their locks either.
+    mutating func dropIntents(_ context: inout ShardContext) {
+        for (id, key) in intents.removeAll(of: nil, &context) {
+            noteCommit(of: id, on: key, &context)
+        }
+    }
+
     /// Drops the intents of a branch that has only read, or will never commit.
     mutating func withdrawIntent(of branch: Branch, _ context: inout ShardContext) {
         intents.remove(of: branch.id, on: branch.key, &context)

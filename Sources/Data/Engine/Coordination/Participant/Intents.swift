@@ -205,13 +205,21 @@ struct Intents: Sendable {
         while let found = find(key, where: { $0.id == id }) { remove(at: found, &context) }
     }
 
+    /// Returns the transaction and the key of each.
+    ///
     /// - Parameter id: nil for those of all transactions.
-    mutating func removeAll(of id: TransactionID?, _ context: inout ShardContext) {
+    @discardableResult
+    mutating func removeAll(of id: TransactionID?, _ context: inout ShardContext)
+        -> [(TransactionID, ObjectKey)]
+    {
+        var removed: [(TransactionID, ObjectKey)] = []
         for key in byKey.keys {
             while let found = find(key, where: { id == nil || $0.id == id }) {
+                removed.append((byKey.values[found.index][found.place].id, key))
                 remove(at: found, &context)
             }
         }
+        return removed
     }
 
     private mutating func remove(at found: (index: Int, place: Int), _ context: inout ShardContext)

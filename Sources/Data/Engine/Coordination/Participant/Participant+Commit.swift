@@ -6,6 +6,30 @@ internal import MartletRESP
 internal import MartletRecords
 internal import MartletReplication
 
+/// What a commit needs to know of a branch, which is expensive to copy.
+private struct CommitTerms {
+    let record: [UInt8]?
+    let needs: WriteNeeds
+    let events: [KeyEvent]
+    let replicas: ReplicaSet
+    let round: UInt64
+    let preparation: UInt64
+    let isChosen: Bool
+    let isDeferrable: Bool
+
+    @inline(__always)
+    init(of branch: inout Branch, for request: Request) {
+        (record, needs, events) = (branch.record, branch.needs, branch.events)
+        (replicas, round, preparation) = (
+            branch.round.replicas, branch.round.id, branch.preparation
+        )
+        isChosen = preparation != 0 && !branch.round.ballot.isZero
+        isDeferrable =
+            branch.round.isDirect && !branch.staged.changesExistence
+            && branch.isAcknowledgedByIntents(request)
+    }
+}
+
 /// The `commit` step of a `Transaction`, as a write of its coordinator.
 extension Participant {
     /// Stores and sends the write, and then ends the key's branch if that is here. The write is
@@ -21,7 +45,8 @@ extension Participant {
         guard let id = request.operation.transactionStep?.id else {
             fatalError("the command is no step")
         }
-        let branch = branches.index(of: request.key, id).map { branches[at: $0] }
+        let index = branches.index(of: request.key, id)
+        let branch = index.map { branches[at: $0].update { CommitTerms(of: &$0, for: request) } }
         let known =
             if let branch { branch.record } else {
                 given ?? locks.intents.record(of: id, on: request.key)
@@ -29,7 +54,7 @@ extension Participant {
         guard known != nil || branch != nil && store.isUndisturbed(request.key) else {
             return replies.respond(to: request.origin, TransactionStep.lost, &context)
         }
-        if known == nil, let refusal = branch?.refusalByRecordSize(context) {
+        if known == nil, let index, let refusal = branches[at: index].refusalByRecordSize(context) {
             return replies.respond(to: request.origin, refusal, &context)
         }
         let unreached = context.routing.unreachedPlaces(of: replicas)
@@ -43,9 +68,13 @@ extension Participant {
             ? replies.rejectIfTooLate(request, &context)
             : replies.rejectWrite(request, needs, size: size, replicas, unreached, &context)
         guard !isRejected else { return }
-        let isChosen = branch.map { $0.preparation != 0 && !$0.round.ballot.isZero } == true
+        let isChosen = branch?.isChosen == true
         let isBacked = isChosen && store.isBacked(handle, context)
-        let (record, reply) = Self.store(branch, or: known, handle, &store, &context)
+        let (record, reply) =
+            index.flatMap {
+                branches[at: $0].update { Self.store(&$0, as: known, handle, &store, &context) }
+            }
+            ?? Self.merge(index.map { branches[at: $0] }, or: known, handle, &store, &context)
         guard !reply.isError else {
             if reply == TransactionStep.lost {
                 locks.intents.noteMissingBase(of: id, on: request.key)
@@ -65,38 +94,44 @@ extension Participant {
         // Release 0.4.0 keeps the lock after it has merged the write.
         let stored =
             context.routing.usesBallots && record == known
-            ? branch.map { preparations.places(storing: $0) } : nil
+            ? branch.map { preparations.places(storing: $0.preparation) } : nil
         let write = StoredWrite(
             record: record, reply: reply, needs: needs, size: size, unreached: unreached,
             isChosen: isChosen,
-            isDeferrable: branch?.round.isDirect == true && branch?.staged.changesExistence == false
-                && branch?.isAcknowledgedByIntents(request) == true,
-            lockRound: stored == nil ? 0 : branch?.round.id ?? 0)
+            isDeferrable: branch?.isDeferrable == true,
+            lockRound: stored == nil ? 0 : branch?.round ?? 0)
         writes.send(write, for: command, handle, replicas, &replies, &store, &context)
         guard let branch else { return }
-        let isCurrent = branch.round.replicas === replicas
+        let isCurrent = branch.replicas === replicas
         let kept = isCurrent ? stored?.subtracting(unreached.union(replicas.ownPlace)) : nil
         end(
             branches.remove(request.key), mayCommit: false, except: kept ?? PlaceSet(), &locks,
             &store, &context)
     }
 
-    /// Stores the branch, or without one the record. Returns what to send, and the step's reply.
+    /// Stores the branch as it is. Returns what to send and the step's reply, or nil if it needs a
+    /// merge.
     private static func store(
+        _ branch: inout Branch, as known: [UInt8]?, _ handle: CacheHandle,
+        _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) -> (record: [UInt8], reply: Reply)? {
+        guard store.canCommit(branch.staged, to: handle, &context) else { return nil }
+        let record = store.commit(branch.staged, record: known, to: handle, &context)
+        guard !record.isEmpty else { return ([], CoordinationError.notMerged) }
+        let sent =
+            known
+            ?? (Object.isOutline(record: record.span)
+                ? store.copy(of: handle).encodedForPeer() : record)
+        return (sent, StepResult.Commit.branchStored.reply)
+    }
+
+    /// The same by a merge of the branch, or without one of the record.
+    @inline(never)
+    private static func merge(
         _ branch: Branch?, or known: [UInt8]?, _ handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) -> (record: [UInt8], reply: Reply) {
         let reply = (branch == nil ? StepResult.Commit.recordStored : .branchStored).reply
-        if let branch, store.canCommit(branch.staged, to: handle, &context) {
-            let record = store.commit(branch.staged, record: known, to: handle, &context)
-            guard !record.isEmpty else { return ([], CoordinationError.notMerged) }
-            return (
-                known
-                    ?? (Object.isOutline(record: record.span)
-                        ? store.copy(of: handle).encodedForPeer() : record),
-                reply
-            )
-        }
         guard let (delta, sent, isOutdated) = delta(of: branch, or: known, handle, &store, &context)
         else {
             return ([], TransactionStep.lost)

@@ -255,7 +255,7 @@ struct Participant: Sendable {
         _ context: inout ShardContext
     ) {
         if change.isFlush {
-            locks.intents.removeAll(of: nil, &context)
+            locks.dropIntents(&context)
             hosted.noteFlush()
         }
         guard change.isFlush || !change.isMove else { return }

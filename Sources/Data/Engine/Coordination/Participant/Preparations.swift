@@ -145,9 +145,9 @@ struct Preparations: Sendable {
         if isOver == true { _ = rounds.remove(id) }
     }
 
-    /// The places that have stored the branch's intent.
-    func places(storing branch: borrowing Branch) -> PlaceSet {
-        rounds.look(branch.preparation) { $0?.round.votes.accepted ?? PlaceSet() }
+    /// The places that have stored the intent with this `Branch.preparation`.
+    func places(storing id: UInt64) -> PlaceSet {
+        rounds.look(id) { $0?.round.votes.accepted ?? PlaceSet() }
     }
 
     mutating func noteEnd(of branch: borrowing Branch) {

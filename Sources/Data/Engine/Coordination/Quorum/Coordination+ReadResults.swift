@@ -340,6 +340,10 @@ extension Coordination {
         _ id: EntryID, after result: ReadRound.Result, onlyReads: Bool,
         _ context: inout ShardContext
     ) -> Bool {
+        // Its lane may have joined the round without another attempt.
+        var isHeldBack = !doubts.isEmpty && doubts.holdsBack(queues[id].command.request, &context)
+        if injected(.readsPassDoubts), onlyReads { isHeldBack = false }
+        guard !isHeldBack else { return false }
         if let sinceNs = queues[id].command.request.stableSinceNs {
             // Otherwise the replicas were asked about no time, or a later one.
             return onlyReads && result.sinceNs != 0 && result.sinceNs <= sinceNs
@@ -352,7 +356,7 @@ extension Coordination {
                 || !request.continuesBranch
                     && (round.plan.locksAll || !request.operation.mayBeRedundant)
                     && (round.hasMajority || request.operation.kind == .blindWrite)
-                    && !doubts.holdsBack(request, &context)
+
                     && (!request.isRecovery || !round.ballot.isZero && round.hasMajority)
         }
         // Its write must be a proposal, or wait for one or for a transaction.

@@ -98,6 +98,13 @@ extension Request {
     func needsMajority(of replicas: ReplicaSet, _ context: borrowing ShardContext) -> Bool {
         if isRecovery { return true }
         if injected(.runsWithoutMajority) { return false }
+        // Its `pr` asks for every acknowledged write, and only a majority of both sets can tell
+        // whether an intent is one.
+        if replicas.nextPrimaries != nil, operation.kind == .read,
+            2 * consistency.bounded(by: replicas.primaries).pr > replicas.primaries
+        {
+            return true
+        }
         guard context.atomicity(of: key) != .available else { return false }
         if stableSinceNs != nil || claim?.mayWrite == false {
             return readsMajority(of: replicas.primaries)

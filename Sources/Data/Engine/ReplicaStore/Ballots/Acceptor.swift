@@ -71,13 +71,18 @@ struct Acceptor: Sendable {
     var keys: [ObjectKey] { intents.keys }
     var hasOverdue: Bool { intents.values.contains(where: \.isOverdue) }
 
-    /// Moves wait for intents, but not for ever: the majority that they lack may need one first.
+    /// Moves wait for the intents that can be finished. The majority that others lack may need a
+    /// move first.
     func oldestEpoch(_ context: ShardContext) -> UInt64 {
         var (context, oldest) = (context, context.routing.epoch)
         if injected(.movesPastIntents) { return oldest }
         for index in intents.keys.indices where intents.values[index].epoch < oldest {
             let replicas = context.routing.replicas(of: intents.keys[index])
-            guard !replicas.isUnverified, context.hasMajority(replicas) else { continue }
+            var isMergedAlone = context.routing.isMajorityLost(replicas)
+            if injected(.movesPastLastIntent) { isMergedAlone = false }
+            guard !replicas.isUnverified, context.hasMajority(replicas) || isMergedAlone else {
+                continue
+            }
             oldest = intents.values[index].epoch
         }
         return oldest

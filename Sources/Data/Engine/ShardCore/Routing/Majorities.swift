@@ -57,6 +57,15 @@ extension Routing {
             PlaceSet(first: replicas.holders).subtracting(unreachedPlaces(of: replicas)))
     }
 
+    /// Whether so many holders were declared lost that the rest are no majority.
+    func isMajorityLost(_ replicas: ReplicaSet) -> Bool {
+        var left = PlaceSet()
+        for place in 0..<replicas.holders where !isLost(replicas.nodes[place]) {
+            left.insert(place)
+        }
+        return !replicas.isMajority(left)
+    }
+
     /// The other holders that are at least so fit.
     @inline(__always)
     func peers(in replicas: ReplicaSet, asFitAs limit: Fitness) -> PlaceSet {

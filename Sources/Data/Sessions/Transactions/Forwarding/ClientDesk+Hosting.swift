@@ -110,6 +110,10 @@ private struct HostedBody: TransactionBody {
         if let result {
             return replies == [.ok] ? .finished(result) : .aborted(ForwardedTransaction.declined)
         }
+        // Its client's loop charges its memory, and aborts it if the client is killed.
+        if transaction.isLong, transaction.script != nil {
+            return .aborted(TransactionForwarder.needsClient)
+        }
         switch inner.advance(replies) {
         case .finished(let output):
             // One without an effect can simply run again.

@@ -9,7 +9,7 @@ internal import MartletRecords
 /// That only saves time. A host declines what it cannot do as the client's loop would, and after
 /// any failure without an effect the transaction runs here. Confined to its loop.
 final class TransactionForwarder {
-    /// A script has called a command that needs its client's connection or node.
+    /// A script runs long, or has called a command that needs its client's connection or node.
     static let needsClient = Reply.error("TXCLIENT", .notDone, "the script needs its client's node")
 
     private static let localScriptsMax = 1024
@@ -17,12 +17,15 @@ final class TransactionForwarder {
     private static let timeoutFactor: UInt32 = 4
 
     private unowned let desk: ClientDesk
-    /// The code of the scripts that have needed their clients. Looked up and never iterated.
+    /// The code of the scripts that have needed their clients in this second. Looked up and never
+    /// iterated.
     private var localScripts: Set<[UInt8]> = []
     /// Iterated only to discard them.
     private(set) var lanes: [ObjectIdentifier: TransactionLane] = [:]
 
     init(_ desk: ClientDesk) { self.desk = desk }
+
+    func secondPassed() { localScripts = [] }
 
     /// Gives the transaction its `message`, if another loop should run it.
     @inline(__always)
@@ -84,8 +87,9 @@ final class TransactionForwarder {
             switch ForwardedTransaction.Result.decode(replies[0]) {
             case .success(let result): desk.scheduler.release(transaction, result.output)
             case .failure(let failure):
-                if failure.reply == Self.needsClient, case .script(_, let caller) = message.body {
-                    if localScripts.count >= Self.localScriptsMax { localScripts = [] }
+                if failure.reply == Self.needsClient, case .script(_, let caller) = message.body,
+                    localScripts.count < Self.localScriptsMax
+                {
                     localScripts.insert(caller.code)
                 }
                 desk.scheduler.release(transaction, failure.isNotDone ? nil : failure.reply)
