@@ -11,7 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from harness.nodes import Node, wait_until_settled
+from harness.nodes import wait_until_settled
 from harness.ports import HOST
 from harness.programs import preloadable, run
 from harness.resp import encode
