@@ -90,11 +90,16 @@ extension ClusterScenarios.DrainScenarios {
         let script = "for _, key in ipairs(KEYS) do redis.call('set', key, 1) end while 1 do end"
         try client.send("EVAL \"\(script)\" 400 \(keys)\r\n")
         // Another node coordinates each key that the first does not hold.
-        try wait(for: "a branch on the second node") {
-            try cluster[1].metric("martlet_transaction_keys_total") > 0
+        var found: Server?
+        try wait(for: "a branch on another node") {
+            found = try cluster.nodes.dropFirst().first {
+                try $0.metric("martlet_transaction_keys_total") > 0
+            }
+            return found != nil
         }
-        #expect(try cluster[1].stop() == .exited(0))
-        #expect(cluster[1].log.contains("message=drained"))
+        let peer = try #require(found)
+        #expect(try peer.stop() == .exited(0))
+        #expect(peer.log.contains("message=drained"))
         #expect(try other.call("PING") == .simple("PONG"))
     }
 
