@@ -19,7 +19,8 @@ extension PlacementTable {
     ///    3 can be met. *Relaxed* by nothing that follows.
     /// 5. When a node dies, its load goes to many others in proportion to their weights: the nodes
     ///    it shares partitions with, and the second places behind its first places, are spread.
-    ///    *Best effort*, among the placements that move least.
+    ///    So are each node's partitions over its shards. *Best effort*, among the placements that
+    ///    move least.
     ///
     /// Deterministic: equal arguments give equal tables on every machine, and the order of
     /// `members` does not matter. That 1 to 3 can be met together, and by which flow, is told at
