@@ -212,8 +212,8 @@ let package = Package(
             name: module("CRocksDBEvents"), path: sources("CRocksDBEvents"),
             exclude: [
                 "backups", "block_size", "blocks", "checksum", "events", "files", "ingest",
-                "memtable", "order",
-                "snapshots", "table_file", "tables", "versions", "yield",
+                "memtable", "order", "snapshots", "table_file", "table_format", "tables",
+                "versions", "yield",
             ].map { $0 + ".cc" },
             linkerSettings: rocksDB.map { .linkedLibrary($0) }
                 + [.unsafeFlags(["-Xlinker", "--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm"])]),

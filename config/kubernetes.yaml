@@ -117,9 +117,9 @@ spec:
               value: /run/secrets/martlet/password
             - name: MARTLET_CLUSTER_SECRET_FILE
               value: /run/secrets/martlet/cluster-secret
-            # Client buffers (client-memory, 256mb) and the process itself come on top.
+            # Half of the limit below. Client buffers and the page cache get the rest.
             - name: MARTLET_MEMORY
-              value: 1gb
+              value: auto
           resources:
             requests: {cpu: "1", memory: 2Gi}
             limits: {memory: 2Gi}

@@ -12,6 +12,7 @@
 #include "order.cc"
 #include "snapshots.cc"
 #include "table_file.cc"
+#include "table_format.cc"
 #include "tables.cc"
 #include "versions.cc"
 #include "yield.cc"

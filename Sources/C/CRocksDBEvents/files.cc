@@ -35,7 +35,8 @@ struct Watch {
 
 thread_local Watch watch;
 
-IOStatus Noted(IOStatus status) {
+template <typename Status>
+Status Noted(Status status) {
   if (watch.is_on && !status.ok() && watch.failure == nullptr) {
     watch.failure = strdup(status.ToString().c_str());
   }
@@ -78,9 +79,9 @@ std::string Normalized(std::string path) {
   return path;
 }
 
-// A dropped block is all zeros, which says that it has no restart points. Iterators accept that, but
-// a point read makes RocksDB 7.8 follow an uninitialised pointer. So RocksDB is shown an empty block
-// with one restart point, and a hash index that fills the rest.
+// A dropped block is all zeros, which says that it has no restart points. Iterators accept that,
+// but a point read makes RocksDB 7.8 follow an uninitialised pointer. So RocksDB is shown an empty
+// block with one restart point, and a hash index that fills the rest.
 //
 // Returns false for a dropped block that is too large for a hash index. Restart points cannot fill
 // it either: RocksDB would decode the bytes that are left over as an entry, and abort.
@@ -318,6 +319,14 @@ rocksdb::Env *martlet::GuardedEnv() {
 std::unique_ptr<rocksdb::FSRandomAccessFile> martlet::Guarded(
     std::unique_ptr<rocksdb::FSRandomAccessFile> file, const std::string &path, uint64_t size) {
   return std::make_unique<GuardedTable>(std::move(file), path, size);
+}
+
+rocksdb::Status martlet::WatchOpening(const std::function<rocksdb::Status()> &open) {
+  const bool was_on = std::exchange(watch.is_on, false);
+  const rocksdb::Status status = open();
+  watch.is_on = was_on;
+  if (status.IsCorruption()) Noted(status);
+  return status;
 }
 
 void martlet_options_guard_files(void *options, int is_lenient) {

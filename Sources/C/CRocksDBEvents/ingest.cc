@@ -2,9 +2,8 @@
 
 #include <cstdint>
 #include <memory>
-#include <string>
 
-#include <rocksdb/file_system.h>
+#include <rocksdb/db.h>
 #include <rocksdb/options.h>
 #include <rocksdb/sst_file_writer.h>
 #include <rocksdb/sst_partitioner.h>
@@ -13,9 +12,6 @@
 
 namespace {
 
-using rocksdb::IODebugContext;
-using rocksdb::IOOptions;
-using rocksdb::IOStatus;
 using rocksdb::PartitionerResult;
 using rocksdb::Slice;
 
@@ -56,48 +52,6 @@ class GapCutterFactory final : public rocksdb::SstPartitionerFactory {
   }
 };
 
-class StringFile final : public rocksdb::FSWritableFile {
- public:
-  explicit StringFile(std::string *bytes) : bytes_(bytes) {}
-
-  using FSWritableFile::Append;
-  IOStatus Append(const Slice &data, const IOOptions &, IODebugContext *) override {
-    bytes_->append(data.data(), data.size());
-    return IOStatus::OK();
-  }
-
-  uint64_t GetFileSize(const IOOptions &, IODebugContext *) override { return bytes_->size(); }
-  IOStatus Close(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
-  IOStatus Flush(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
-  IOStatus Sync(const IOOptions &, IODebugContext *) override { return IOStatus::OK(); }
-
- private:
-  std::string *const bytes_;
-};
-
-// Whatever file is written goes to one string.
-class StringFiles final : public rocksdb::FileSystemWrapper {
- public:
-  explicit StringFiles(std::string *bytes)
-      : FileSystemWrapper(rocksdb::FileSystem::Default()), bytes_(bytes) {}
-
-  const char *Name() const override { return "martlet.StringFiles"; }
-
-  IOStatus NewWritableFile(const std::string &, const rocksdb::FileOptions &,
-                           std::unique_ptr<rocksdb::FSWritableFile> *file,
-                           IODebugContext *) override {
-    *file = std::make_unique<StringFile>(bytes_);
-    return IOStatus::OK();
-  }
-
-  IOStatus DeleteFile(const std::string &, const IOOptions &, IODebugContext *) override {
-    return IOStatus::OK();
-  }
-
- private:
-  std::string *const bytes_;
-};
-
 }  // namespace
 
 // The C API's types are structs of one member, the options (db/c.cc).
@@ -112,22 +66,16 @@ void martlet_ingest_options_leave_file(void *options) {
 }
 
 struct martlet_table_builder {
-  std::string bytes;
-  std::unique_ptr<rocksdb::Env> env =
-      rocksdb::NewCompositeEnv(std::make_shared<StringFiles>(&bytes));
-  std::unique_ptr<rocksdb::SstFileWriter> writer;
+  rocksdb::SstFileWriter writer;
   rocksdb::Status status;
 };
 
-martlet_table_builder_t *martlet_table_builder_create(void *options, size_t capacity) {
-  auto builder = std::make_unique<martlet_table_builder_t>();
-  builder->bytes.reserve(capacity);
-  rocksdb::Options own = *static_cast<rocksdb::Options *>(options);
-  own.env = builder->env.get();
-  builder->writer = std::make_unique<rocksdb::SstFileWriter>(rocksdb::EnvOptions(), own, nullptr,
-                                                             /*invalidate_page_cache=*/false);
-  builder->status = builder->writer->Open("(memory)");
-  return builder.release();
+martlet_table_builder_t *martlet_table_builder_create(void *database, const char *path) {
+  const rocksdb::Options options = (*static_cast<rocksdb::DB **>(database))->GetOptions();
+  auto *builder = new martlet_table_builder_t{
+      {rocksdb::EnvOptions(options), options, nullptr, /*invalidate_page_cache=*/false}, {}};
+  builder->status = builder->writer.Open(path);
+  return builder;
 }
 
 void martlet_table_builder_destroy(martlet_table_builder_t *builder) { delete builder; }
@@ -135,14 +83,15 @@ void martlet_table_builder_destroy(martlet_table_builder_t *builder) { delete bu
 void martlet_table_builder_add(martlet_table_builder_t *builder, const char *key, size_t key_size,
                                const char *value, size_t value_size) {
   if (builder->status.ok()) {
-    builder->status = builder->writer->Put({key, key_size}, {value, value_size});
+    builder->status = builder->writer.Put({key, key_size}, {value, value_size});
   }
 }
 
-char *martlet_table_builder_finish(martlet_table_builder_t *builder, const char **bytes,
-                                   size_t *size) {
-  if (builder->status.ok()) builder->status = builder->writer->Finish();
-  *bytes = builder->bytes.data();
-  *size = builder->bytes.size();
+uint64_t martlet_table_builder_size(martlet_table_builder_t *builder) {
+  return builder->writer.FileSize();
+}
+
+char *martlet_table_builder_finish(martlet_table_builder_t *builder) {
+  if (builder->status.ok()) builder->status = builder->writer.Finish();
   return ErrorText(builder->status);
 }

@@ -12,6 +12,7 @@
 #include "files.h"
 #include "files.hh"
 #include "status.hh"
+#include "table_format.hh"
 #include "versions.h"
 
 namespace {
@@ -192,7 +193,8 @@ char *martlet_reader_open(martlet_reader_t *reader) {
   rocksdb::Status status = rocksdb::DB::ListColumnFamilies(options, kDirectory, &names);
   if (!status.ok()) return ErrorText(status);
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
-  const rocksdb::ColumnFamilyOptions shared;
+  rocksdb::ColumnFamilyOptions shared;
+  martlet::SetTableFormat(&shared);
   for (const auto &name : names) families.emplace_back(name, shared);
   std::vector<rocksdb::ColumnFamilyHandle *> handles;
   rocksdb::DB *opened = nullptr;

@@ -7,17 +7,18 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/sst_file_reader.h>
-#include <rocksdb/table_properties.h>
 #include <rocksdb/utilities/ldb_cmd.h>
 
 #include "files.hh"
 #include "status.hh"
+#include "table_format.hh"
 
 namespace {
 
 rocksdb::Options ReaderOptions() {
   rocksdb::Options options;
   options.env = martlet::GuardedEnv();
+  martlet::SetTableFormat(&options);
   return options;
 }
 
@@ -27,26 +28,6 @@ char *martlet_table_check(const char *path, int is_whole) {
   rocksdb::SstFileReader reader{ReaderOptions()};
   const rocksdb::Status status = reader.Open(path);
   return ErrorText(status.ok() && is_whole ? reader.VerifyChecksum() : status);
-}
-
-char *martlet_table_check_range(const char *path, const char *start, size_t start_size,
-                                const char *end, size_t end_size) {
-  rocksdb::SstFileReader reader{ReaderOptions()};
-  rocksdb::Status status = reader.Open(path);
-  if (status.ok()) status = reader.VerifyChecksum();
-  if (!status.ok()) return ErrorText(status);
-  const auto properties = reader.GetTableProperties();
-  if (properties->num_deletions + properties->num_merge_operands > 0) {
-    return ErrorText(rocksdb::Status::InvalidArgument("the file has deletions or merge operands"));
-  }
-  const std::unique_ptr<rocksdb::Iterator> records(reader.NewIterator(rocksdb::ReadOptions()));
-  records->SeekToFirst();
-  if (records->Valid() && records->key().compare({start, start_size}) >= 0) {
-    records->SeekToLast();
-    if (records->Valid() && records->key().compare({end, end_size}) < 0) return nullptr;
-  }
-  return ErrorText(
-      rocksdb::Status::InvalidArgument("the file has keys outside the requested range"));
 }
 
 char *martlet_table_forget(const char *directory, void *options, uint64_t number) {
@@ -82,10 +63,6 @@ char *martlet_table_open(const char *path, martlet_table_t **table) {
 }
 
 void martlet_table_close(martlet_table_t *table) { delete table; }
-
-uint64_t martlet_table_data_size(const martlet_table_t *table) {
-  return table->reader.GetTableProperties()->data_size;
-}
 
 char *martlet_table_read(const martlet_table_t *table, const char *start, size_t start_size,
                          void *context,

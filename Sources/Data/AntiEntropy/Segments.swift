@@ -8,8 +8,7 @@ public import MartletPlacement
 /// Where a partition is full its leaves are finer: a segment of `scale` s is one of 2^s equal parts
 /// of a segment of scale 0, which all replicas have.
 public enum Segments {
-    /// 2^18 in all: with a million keys a node four of them lie in each, and sixteen bytes a leaf
-    /// are 4 MiB.
+    /// 2^18 in all, whose leaves take 7 MiB.
     private static let bits = 18
     /// How many leaves a branch sums up.
     public static let perBranch = 32
@@ -26,11 +25,20 @@ public enum Segments {
         (countMax / count(of: partitioning)).trailingZeroBitCount
     }
 
-    /// The greatest scale at which all trees of a ring together take no more than so many bytes.
-    public static func scaleMax(bytesMax: Int) -> Int {
-        var scale = 0
-        while MemoryLayout<KeySum>.size << (bits + scale + 1) <= bytesMax { scale += 1 }
-        return scale
+    /// The greatest scale at which so many partitions' trees take no more than so many bytes.
+    public static func scaleMax(
+        of partitioning: Partitioning, trees: Int, bytesMax: Int
+    ) -> Int {
+        let fits = bytesMax / (max(1, trees) * count(of: partitioning) * SumTree.leafBytes)
+        return min(max(0, Int.bitWidth - 1 - fits.leadingZeroBitCount), scaleMax(of: partitioning))
+    }
+
+    /// The scale of offsets. At a billion keys, hardly two have the same one in a segment.
+    public static let offsetBits = 20
+
+    /// Where in its segment of scale 0 a position lies.
+    public static func offset(of position: Position) -> Int {
+        Int(position.rawValue >> (64 - bits - offsetBits)) & (1 << offsetBits - 1)
     }
 
     /// The segment of its partition in which a position lies.

@@ -1,74 +1,5 @@
 internal import MartletEssentials
-
-/// What a tree has for a key.
-public struct KeyMark: Sendable, Hashable {
-    /// A hash of what the replicas agree on; 0 where there is no record.
-    public var value: UInt64
-    /// Whether nothing is left but what was deleted, or has expired. Each replica sees to expiry in
-    /// its own time, so this is no part of what is compared.
-    public var isTombstone: Bool
-
-    public static let none = KeyMark(value: 0, isTombstone: false)
-
-    public init(value: UInt64, isTombstone: Bool) {
-        self.value = value
-        self.isTombstone = isTombstone
-    }
-}
-
-/// What a replica holds in an arc of the ring, summed up: how many keys, and the sum of their
-/// marks.
-///
-/// Sums, not exclusive ors: what is counted twice shows. They add up from leaves to branches to the
-/// root, so only leaves are kept.
-public struct KeySum: Sendable, Hashable {
-    public var marks: UInt64
-    public var count: UInt32
-    /// How many of the keys are tombstones, as far as this replica has seen.
-    public var tombstones: UInt32
-
-    public static let zero = KeySum(marks: 0, count: 0)
-
-    public init(marks: UInt64, count: UInt32, tombstones: UInt32 = 0) {
-        self.marks = marks
-        self.count = count
-        self.tombstones = tombstones
-    }
-
-    /// How many of the keys have a value, expired or not.
-    public var values: Int { Int(count) - Int(tombstones) }
-
-    /// A key was `old`, and is `new`.
-    public mutating func replace(_ old: KeyMark, with new: KeyMark) {
-        marks = marks &- old.value &+ new.value
-        count = count &- (old.value == 0 ? 0 : 1) &+ (new.value == 0 ? 0 : 1)
-        tombstones = tombstones &- (old.isTombstone ? 1 : 0) &+ (new.isTombstone ? 1 : 0)
-    }
-
-    /// What two replicas compare: the same for the same sums, and within one exchange only. So two
-    /// that are the same by chance are not so in the next one.
-    ///
-    /// - Parameter isLeaf: whether it is of a single segment, of which half the bits travel.
-    public func mark(salt: UInt64, isLeaf: Bool) -> UInt64 {
-        // Both steps are one to one for a given salt, but for the number of keys, which tells
-        // apart what has the same sum by chance.
-        var mixed = (marks ^ salt) &* 0x9E37_79B9_7F4A_7C15
-        mixed = (mixed ^ mixed >> 32 ^ UInt64(count)) &* 0xD6E8_FEB8_6659_FD93
-        return isLeaf ? mixed >> 32 : mixed
-    }
-
-    public static func += (sum: inout KeySum, other: KeySum) {
-        sum.marks &+= other.marks
-        sum.count &+= other.count
-        sum.tombstones &+= other.tombstones
-    }
-
-    static func -= (sum: inout KeySum, other: KeySum) {
-        sum.marks &-= other.marks
-        sum.count &-= other.count
-        sum.tombstones &-= other.tombstones
-    }
-}
+public import MartletPlacement
 
 /// One replica's Merkle tree of a partition: two replicas that hold the same have the same one.
 ///
@@ -92,10 +23,33 @@ public struct SumTree: Sendable, Equatable {
     /// Up to when tombstones of the partition were purged here, in ms since 1970: what was written
     /// before, and is not here, was deleted. 0 where none were.
     public var cutMs: UInt64 = 0
+    /// Nil in a tree of only some keys, and until the partition is counted.
+    public var census: KeyCensus?
+    /// When the partition was last scrubbed, in ms since 1970; 0 if that is not known.
+    public var scrubbedMs: UInt64 = 0
+    /// For each leaf, one bit for each of its 32 parts that may have a tombstone. Only in memory.
+    private var tombstoneParts: [UInt32] = []
+
+    /// The scale of those parts, relative to their leaf.
+    public static let partBits = 5
+    static let leafBytes = MemoryLayout<KeySum>.stride + MemoryLayout<UInt32>.stride
 
     public init(isKnown: Bool, scale: Int = 0) {
         self.isKnown = isKnown
         self.scale = scale
+    }
+
+    /// A tree of the same partition, without leaves.
+    public func emptied(scale: Int) -> SumTree {
+        var tree = SumTree(isKnown: isKnown, scale: scale)
+        (tree.cutMs, tree.census, tree.scrubbedMs) = (cutMs, census, scrubbedMs)
+        return tree
+    }
+
+    public static func == (left: SumTree, right: SumTree) -> Bool {
+        left.leaves == right.leaves && left.scale == right.scale && left.isKnown == right.isKnown
+            && left.cutMs == right.cutMs && left.census == right.census
+            && left.scrubbedMs == right.scrubbedMs
     }
 
     /// The sum of a run of segments of `scale`; where leaves are larger than these, of all leaves
@@ -126,23 +80,48 @@ public struct SumTree: Sendable, Equatable {
     /// A leaf.
     public subscript(leaf: Int) -> KeySum { leaves.isEmpty ? .zero : leaves[leaf] }
 
+    /// One bit for each part of the leaf that may have a tombstone, the lowest for the first.
+    public func tombstoneParts(of leaf: Int) -> UInt32 { leaves.isEmpty ? 0 : tombstoneParts[leaf] }
+
     /// - Parameter count: of the partition's leaves.
     public mutating func replace(
-        _ old: KeyMark, with new: KeyMark, in leaf: Int, of count: Int
+        _ old: KeyMark, with new: KeyMark, at position: Position, in leaf: Int, of count: Int
     ) {
-        if leaves.isEmpty { leaves = Array(repeating: .zero, count: count) }
-        leaves[leaf].replace(old, with: new)
-        total.replace(old, with: new)
+        if leaves.isEmpty { allocate(count) }
+        leaves[leaf].replace(old, with: new, at: position)
+        total.replace(old, with: new, at: position)
+        if new.isTombstone {
+            let shift = Segments.offsetBits - scale - Self.partBits
+            tombstoneParts[leaf] |= 1 << (Segments.offset(of: position) >> shift & 31)
+        } else if old.isTombstone, leaves[leaf].tombstones == 0 {
+            tombstoneParts[leaf] = 0
+        }
     }
 
     public mutating func set(_ sum: KeySum, of leaf: Int, of count: Int) {
         if leaves.isEmpty {
             guard sum != .zero else { return }
-            leaves = Array(repeating: .zero, count: count)
+            allocate(count)
         }
+        if leaves[leaf] != sum { tombstoneParts[leaf] = sum.tombstones == 0 ? 0 : .max }
         total -= leaves[leaf]
         total += sum
         leaves[leaf] = sum
+    }
+
+    private mutating func allocate(_ count: Int) {
+        leaves = Array(repeating: .zero, count: count)
+        tombstoneParts = Array(repeating: 0, count: count)
+    }
+
+    /// Adds a tree of other keys, at the same scale.
+    public mutating func add(_ other: SumTree) {
+        invariant(other.scale == scale, "trees of different scales are added")
+        for (leaf, var sum) in other.leaves.enumerated() where sum != .zero {
+            sum += self[leaf]
+            set(sum, of: leaf, of: other.leaves.count)
+        }
+        if let added = other.census { census?.add(added) }
     }
 
     /// The trees of so many equal parts of the partition, in their order.
@@ -150,9 +129,10 @@ public struct SumTree: Sendable, Equatable {
         guard count > 1 else { return [self] }
         let each = leaves.count / count
         return (0..<count).map { part in
-            var tree = SumTree(isKnown: isKnown, scale: scale)
-            tree.cutMs = cutMs
+            var tree = emptied(scale: scale)
+            tree.census = census?.share(part, of: count)
             tree.leaves = Array(leaves[part * each..<(part + 1) * each])
+            tree.tombstoneParts = Array(tombstoneParts[part * each..<(part + 1) * each])
             tree.total = sum(of: part * each..<(part + 1) * each, scale: scale)
             return tree
         }
@@ -161,13 +141,10 @@ public struct SumTree: Sendable, Equatable {
     /// The same with fewer leaves.
     public func coarsened(to scale: Int) -> SumTree {
         guard scale < self.scale else { return self }
-        var tree = SumTree(isKnown: isKnown, scale: scale)
-        tree.cutMs = cutMs
-        tree.total = total
-        if !leaves.isEmpty {
-            tree.leaves = (0..<leaves.count >> (self.scale - scale)).map {
-                sum(of: $0..<$0 + 1, scale: scale)
-            }
+        var tree = emptied(scale: scale)
+        let count = leaves.count >> (self.scale - scale)
+        for leaf in 0..<count {
+            tree.set(sum(of: leaf..<leaf + 1, scale: scale), of: leaf, of: count)
         }
         return tree
     }

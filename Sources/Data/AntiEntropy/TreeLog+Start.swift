@@ -18,19 +18,17 @@ extension TreeLog {
     /// - Parameters:
     ///   - records: nil where the disk does not give them.
     ///   - loops: of the run that begins.
-    ///   - scaleMax: that its trees may have.
     ///   - holdsData: whether there are objects. What no tree is known of is to be counted then.
     /// - Returns: the trees of all partitions, and what to write before anything else is.
     public static func begin(
-        _ records: [Record]?, _ partitioning: Partitioning, loops: Int,
-        scaleMax: Int = .max, holdsData: Bool
+        _ records: [Record]?, _ partitioning: Partitioning, loops: Int, _ format: Format,
+        holdsData: Bool
     ) -> (trees: FoundTrees, changes: [WriteBatch.Change]) {
         var changes = [WriteBatch.Change.deleteRange(.trees, from: keysStart, to: keysEnd)]
         func begin(share id: UInt64?) -> [SumTree] {
             let own = records?.filter { share(in: $0.key) == id || $0.key == droppingKey }
             let trees = sum(own, partitioning, isKnown: !holdsData)
-                .map { $0.coarsened(to: scaleMax) }
-            changes += log(of: trees, partitioning, loops: loops, share: id)
+            changes += log(of: trees, partitioning, loops: loops, share: id, format)
             return trees
         }
         var found = FoundTrees(whole: begin(share: nil))
@@ -63,7 +61,8 @@ extension TreeLog {
     }
 
     private static func log(
-        of trees: [SumTree], _ partitioning: Partitioning, loops: Int, share: UInt64?
+        of trees: [SumTree], _ partitioning: Partitioning, loops: Int, share: UInt64?,
+        _ format: Format
     ) -> [WriteBatch.Change] {
         var changes: [WriteBatch.Change] = []
         var values = [[UInt8]](repeating: [], count: loops)
@@ -77,7 +76,9 @@ extension TreeLog {
         }
         for partition in partitioning.all {
             let loop = partitioning.shard(of: partition, among: loops)
-            append(trees[partition.index], of: partitioning.name(of: partition), to: &values[loop])
+            append(
+                trees[partition.index], of: partitioning.name(of: partition), format,
+                to: &values[loop])
             if values[loop].count > recordSizeMax { write(loop) }
         }
         for loop in 0..<loops { write(loop) }
@@ -97,7 +98,8 @@ extension TreeLog {
     ) -> WriteBatch.Change {
         var value: [UInt8] = []
         for partition in partitions {
-            append(SumTree(isKnown: true), of: partitioning.name(of: partition), to: &value)
+            append(
+                SumTree(isKnown: true), of: partitioning.name(of: partition), .level5, to: &value)
         }
         return .put(.trees, key: droppingKey, value: value)
     }

@@ -203,12 +203,6 @@ extension Object {
         return bytes
     }
 
-    /// Whether the record may hold something that expires, told by two bytes: what a walk over all
-    /// records looks at first.
-    public static func mayExpire(record: Span<UInt8>) -> Bool {
-        record.count > 1 && record[1] & deadlineFlag != 0
-    }
-
     /// Whether the record needs the feature level of collections, told by its first byte.
     public static func needsCollections(record: Span<UInt8>) -> Bool {
         !record.isEmpty && record[0] > formatVersionWithoutCollections

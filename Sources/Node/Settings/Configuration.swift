@@ -100,7 +100,8 @@ public struct Configuration: Sendable, Equatable {
     // Storage.
     public internal(set) var dataDirectory = ""
     public internal(set) var walSync = SyncPolicy.always
-    public internal(set) var memoryBytes = 0
+    /// Nil for `auto`: see `memoryBytes`.
+    var memory: Int?
     public internal(set) var objectCachePercent = 0
     public internal(set) var memtablePercent = 0
     public internal(set) var compression = Compression.lz4
@@ -126,6 +127,7 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var backgroundRateMax = 0
     /// Nil for `auto`: see `idleStreamRate`.
     public internal(set) var streamRateMax: Int?
+    var streamRateMin = 0
     public internal(set) var backgroundRateMin = 0
 
     // Observation.
@@ -190,9 +192,29 @@ extension Configuration {
         public let trees: Int
     }
 
+    /// Of the process's cgroup, or else of the machine, when the process started.
+    private static let availableBytes = min(
+        ControlGroup.own.memoryBytesMax ?? .max, HostFacts.memoryBytes)
+    /// What the program takes beside its caches and the clients' buffers.
+    private static let programBytes = 64 << 20
+    /// Larger memtables gain little, and lengthen recovery and the reserve on the disk.
+    private static let automaticMemtableBytesMax = 256 << 20
+
+    public var memoryBytes: Int { memory ?? automaticMemory(of: Self.availableBytes) }
+
+    public var shownMemory: String { ByteSize(0...Int.max).format(memoryBytes) }
+
+    /// Half, since the kernel's page cache needs the rest, or less if clients would not fit then.
+    func automaticMemory(of bytes: Int) -> Int {
+        let share = min(bytes / 2, bytes - clientMemoryBytesMax - Self.programBytes)
+        return max(share >> 20, 64) << 20
+    }
+
     public var memorySplit: MemorySplit {
         let objectCache = memoryBytes / 100 * objectCachePercent
-        let memtables = memoryBytes / 100 * memtablePercent
+        let memtables = min(
+            memoryBytes / 100 * memtablePercent,
+            memory == nil ? Self.automaticMemtableBytesMax : .max)
         let trees = memoryBytes / 32
         return MemorySplit(
             objectCache: objectCache, memtables: memtables,
@@ -203,7 +225,7 @@ extension Configuration {
     ///
     /// - Parameter limit: what sets the bound, such as "the cgroup's limit".
     public func memoryWarning(within bytes: Int, of limit: String) -> String? {
-        let programBytes = 64 << 20
+        let programBytes = Self.programBytes
         guard memoryBytes + programBytes > bytes else { return nil }
         let size = ByteSize(0...Int.max)
         return "'memory' is \(size.format(memoryBytes)); with \(size.format(programBytes)) for the "
@@ -218,6 +240,9 @@ extension Configuration {
         let isLowered = backgroundRateMax < 128 << 20
         return streamRateMax ?? (isLowered ? backgroundRateMax : max(backgroundRateMax, 1 << 30))
     }
+
+    /// The least rate of streams beside clients.
+    public var busyStreamRate: Int { min(streamRateMin, idleStreamRate) }
 
     public var shownIdleStreamRate: String { ByteSize(0...Int.max).format(idleStreamRate) }
 

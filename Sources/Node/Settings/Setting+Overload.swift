@@ -32,11 +32,20 @@ extension Setting {
         Setting(
             .overload, "stream-rate-max", \.streamRateMax, Automatic(ByteSize(1 << 20...16 << 30)),
             default: "auto", isChangeable: true,
-            "maximum bytes per second of rebalancing on an idle node",
+            "maximum bytes per second of streams on an idle node",
             """
-            Limits the partition data that a node streams in and out while it has no client
-            load. Under load the background rate applies. 'auto' is 1gb, or 'background-rate-max'
-            if that is above 1gb or below its default.
+            Limits the partition data that a node streams in and out, for rebalancing or to refill
+            a replica, while it has no client load. 'auto' is 1gb, or 'background-rate-max' if that
+            is above 1gb or below its default.
+            """),
+        Setting(
+            .overload, "stream-rate-min", \.streamRateMin, ByteSize(64 << 10...16 << 30),
+            default: "50mb", isChangeable: true,
+            "minimum bytes per second of streams under load",
+            """
+            Under client load, streams run at the background rate, and at least at this one, so that
+            a missing replica is back in a known time: about 6 hours for a terabyte by default.
+            Higher values cost client latency. Capped at 'stream-rate-max'.
             """),
         Setting(
             .overload, "background-rate-min", \.backgroundRateMin, ByteSize(64 << 10...1 << 30),

@@ -164,7 +164,8 @@ extension Setting {
             "time for one full scrub of the stored data",
             """
             Every record is read and verified once in this time, at an even rate. Corrupt records
-            are repaired from other replicas.
+            are repaired from other replicas. The first round after a start reads at least 200 KB a
+            second.
             """),
         Setting(
             .replication, "purge-rest", \.purgeRestSeconds, TimeSpan(.seconds, 10...31_536_000),

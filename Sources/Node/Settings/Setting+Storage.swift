@@ -19,7 +19,8 @@ extension Setting {
             crash loses nothing either way.
             """),
         Setting(
-            .storage, "memory", \.memoryBytes, ByteSize(64 << 20...16 << 40), default: "256mb",
+            .storage, "memory", \.memory, Automatic(ByteSize(64 << 20...16 << 40)),
+            default: "256mb",
             "memory for caches and memtables",
             """
             Divided between the object cache ('memory-object-cache-percent'), memtables
@@ -27,7 +28,9 @@ extension Setting {
             rest and includes indexes and filters. Client buffers ('client-memory') and about 64mb
             for the program are extra. If it is too low, more reads go to disk and compaction works
             harder; if it is too high, the kernel kills the process. The node warns at startup if
-            this plus 64mb exceeds the memory of its cgroup or machine.
+            this plus 64mb exceeds the memory of its cgroup or machine. 'auto' is half of that
+            memory, or less if 'client-memory' would not fit, with at most 256mb of memtables. Use
+            it only for a node that has the machine or cgroup to itself.
             """),
         Setting(
             .storage, "memory-object-cache-percent", \.objectCachePercent, Count(5...80),

@@ -235,6 +235,7 @@ struct Automatic<Base: SettingType>: SettingType {
         self.word = word
     }
 
+    var hasUnits: Bool { base.hasUnits }
     var placeholder: String { word.isEmpty ? base.placeholder : "\(word)|\(base.placeholder)" }
     var rule: String { word.isEmpty ? "\(base.rule), or empty" : "\(word), or \(base.rule)" }
 

@@ -66,6 +66,24 @@ final class BlockFile {
         return isDone != 0 ? TableBlock(contents) : nil
     }
 
+    /// The data blocks in key order; nil if a part of the index is unreadable.
+    var dataBlocks: [BlockHandle]? {
+        guard let top = footer.flatMap({ block($0.index)?.handles }) else { return nil }
+        // Data begins the file. An index that points elsewhere lists its own partitions.
+        guard top.first.map({ $0.offset > 0 }) == true else { return top }
+        let partitions = top.compactMap { block($0)?.handles }
+        return partitions.count == top.count ? Array(partitions.joined()) : nil
+    }
+
+    /// The partitions of the filter that are unreadable. RocksDB's own verification skips them.
+    var corruptFilters: [BlockHandle] {
+        let metaindex = footer.flatMap { block($0.metaindex)?.fields }
+        var reader = ByteReader(
+            metaindex?.first { $0.key.hasPrefix("partitionedfilter.") }?.value ?? [])
+        let top = (try? BlockHandle(from: &reader)).flatMap { block($0)?.handles }
+        return top?.filter { block($0) == nil } ?? []
+    }
+
     /// Finds the blocks without footer or index, by their checksums: from the start of the file up
     /// to the first one that is damaged. Holds the whole file in memory.
     func walk() -> [BlockHandle] {

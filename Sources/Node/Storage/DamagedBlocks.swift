@@ -2,7 +2,7 @@ internal import Glibc
 internal import MartletCRocksDBEvents
 public import MartletRecords
 
-/// Neighbouring data blocks of one SST file that cannot be read, or its index block.
+/// Neighbouring data blocks of one SST file that cannot be read, or a block of its index.
 public struct DamagedBlocks: Sendable, Hashable {
     public let family: Family
     /// The table's file, without its directory.
@@ -24,7 +24,9 @@ struct BlockPlace: Equatable {
     let table: String
     let offset: UInt64
     let size: Int
+}
 
+extension BlockPlace {
     /// Nil for any other error. The text ends: "… in PATH offset N size N".
     init?(error text: String) {
         let words = Array(text.split(separator: " ").suffix(5))
@@ -35,7 +37,7 @@ struct BlockPlace: Equatable {
             let name = words[0].split(separator: "/").last, name.hasSuffix(".sst"),
             let offset = UInt64(words[2]), let size = Int(words[4]), size >= 4
         else { return nil }
-        (table, self.offset, self.size) = (String(name), offset, size)
+        self.init(table: String(name), offset: offset, size: size)
     }
 
     var endOffset: UInt64 { offset + UInt64(size + martlet_block_trailer_size) }

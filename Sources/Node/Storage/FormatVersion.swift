@@ -14,6 +14,8 @@ public enum FormatVersion {
     static let first: UInt32 = 1
     /// The highest version that this build opens.
     public static let current: UInt32 = 6
+    /// The first version whose SST files have partitioned indexes and filters.
+    private static let partitioned: UInt32 = 6
     static let key = NodeFactKey.formatVersion
 
     /// Writes the version into a new database; refuses a database of a newer build.
@@ -29,6 +31,7 @@ public enum FormatVersion {
                     reason: "its format version is \(version), this build supports up to \(current)"
                 )
             }
+            if version >= partitioned { engine.partitionIndexes() }
         case .absent, .notInMemory:
             var batch = WriteBatch()
             put(first, into: &batch)
@@ -49,7 +52,9 @@ public enum FormatVersion {
     public static func raise(
         _ engine: some StorageEngine, to version: UInt32, in batch: inout WriteBatch
     ) throws(StorageError) {
-        if try read(engine) < version { put(version, into: &batch) }
+        guard try read(engine) < version else { return }
+        put(version, into: &batch)
+        if version >= partitioned { engine.partitionIndexes() }
     }
 
     private static func put(_ version: UInt32, into batch: inout WriteBatch) {

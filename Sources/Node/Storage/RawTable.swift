@@ -17,7 +17,7 @@ struct RawTable {
     init?(_ path: String) {
         guard let file = BlockFile(path) else { return nil }
         let footer = file.footer
-        let indexed = footer.flatMap { file.block($0.index)?.handles }
+        let indexed = file.dataBlocks
         var metaindex = footer.flatMap { file.block($0.metaindex)?.fields }
         let isIndexed = indexed != nil && metaindex != nil
         let walked = isIndexed ? [] : file.walk()

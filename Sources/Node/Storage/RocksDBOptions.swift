@@ -97,12 +97,12 @@ internal import MartletRecords
         memtablesPerFlush(of: family) * memtableBytes(options, family)
     }
 
-    /// The size of the tables below level 0. A read that misses the cache reads a whole index.
+    /// The size of the tables below level 0.
     static func fileBytes(_ options: StorageOptions, _ family: Family = .objects) -> Int {
         min(max(level0FileBytes(options, family), 4 << 20), 256 << 20)
     }
 
-    /// A table's index and filter can each take a twentieth of its size. They must fit in one shard
+    /// An index or filter of one block can take a twentieth of its table. It must fit in one shard
     /// of the block cache, or every read loads them again. RocksDB's default shards are too small.
     static func makeCache(_ options: StorageOptions) -> OpaquePointer {
         let shards = min(max(4 * options.blockCacheBytes / fileBytes(options), 1), 64)
@@ -203,6 +203,7 @@ internal import MartletRecords
             unsafe martlet_options_fill_blocks(UnsafeMutableRawPointer(all), 16, 32 << 10)
         }
 
+        unsafe martlet_options_set_table_format(UnsafeMutableRawPointer(all))
         unsafe martlet_options_yield_between_blocks(UnsafeMutableRawPointer(all))
 
         // That would rewrite hints which are about to be delivered. `SpaceReclaimer` comes later.

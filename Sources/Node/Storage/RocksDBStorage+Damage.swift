@@ -63,8 +63,29 @@ extension RocksDBStorage {
 
     /// Remembers the table that an error tells of, if it does.
     func suspectTable(of reason: String) {
+        if let path = reason.split(separator: " ").last(where: {
+            $0.hasSuffix(".sst") || $0.hasSuffix(".sst:")
+        }),
+            let name = path.split(separator: "/").last?.prefix(while: \.isNumber)
+        {
+            corruptTables.withLock { _ = $0.insert(name + ".sst") }
+        }
         guard let place = BlockPlace(error: reason) else { return }
         suspectedTables.withLock { _ = $0.insert(place.table) }
+    }
+
+    public func hasCorruptTables() throws(StorageError) -> Bool {
+        checkOpen()
+        for name in corruptTables.withLock({ $0 }) {
+            if let live = handles.tables().first(where: { $0.name == name }),
+                TableFile(name: name, size: live.size, family: live.family)
+                    .defect(in: options.directory, isWhole: true) != nil
+            {
+                return true
+            }
+            corruptTables.withLock { _ = $0.remove(name) }
+        }
+        return false
     }
 
     public func findDamagedBlocks(countMax: Int) throws(StorageError) -> [DamagedBlocks] {
@@ -78,11 +99,22 @@ extension RocksDBStorage {
         for family in Family.allCases where family != .meta {
             try handles.withTables(of: family) { tables in
                 for table in tables where suspected.contains(table.name) {
+                    dropCorruptFilters(of: table.name)
                     found += damagedBlocks(of: table, countMax: countMax - found.count)
                 }
             }
         }
         return found
+    }
+
+    /// They keep a file in level 0 from being opened. An empty filter matches every key, so nothing
+    /// is lost.
+    private func dropCorruptFilters(of name: String) {
+        for handle in BlockFile(options.directory + "/" + name)?.corruptFilters ?? [] {
+            // After a failure the file is suspected again.
+            try? BlockPlace(table: name, offset: handle.offset, size: Int(handle.size))
+                .blank(in: options.directory)
+        }
     }
 
     private func damagedBlocks(of live: LiveTable, countMax: Int) -> [DamagedBlocks] {
@@ -102,9 +134,7 @@ extension RocksDBStorage {
                 start = key
                 return true
             }
-            guard let defect, let place = BlockPlace(error: defect),
-                place.endOffset <= table.dataSize
-            else { break }
+            guard let place = defect.flatMap({ BlockPlace(error: $0) }) else { break }
             from =
                 KeyNumber(start).next(upTo: KeyNumber(live.last)) {
                     table.defect(at: $0.key) == nil
@@ -146,8 +176,7 @@ extension RocksDBStorage {
         let behind = table.defect(at: blocks.end).flatMap { BlockPlace(error: $0) }
         var blanked: [BlockPlace] = []
         while let defect = table.read(from: blocks.start, { key, _ in key == blocks.start }),
-            let place = BlockPlace(error: defect), place.endOffset <= table.dataSize,
-            place.offset >= blocks.offset, place != behind
+            let place = BlockPlace(error: defect), place.offset >= blocks.offset, place != behind
         {
             guard place != blanked.last else { throw .corrupt(reason: defect) }
             try place.blank(in: options.directory)

@@ -4,11 +4,16 @@ internal import MartletRecords
 extension RocksDBStorage {
     private static let sampleCount = 32
 
+    /// About what `garbageShare` reads: the file's index, and a few blocks for each sample.
+    static func samplingBytes(of table: LiveTable) -> Int {
+        Int(clamping: min(2 * table.size, table.size / 128 + UInt64(sampleCount) << 14))
+    }
+
     /// The share of a file's bytes that a compaction would drop, from 0 to 1, estimated from
     /// records at even distances. What cannot be read counts as live.
     func garbageShare(of table: LiveTable) -> Double {
         guard let file = BlockFile(options.directory + "/" + table.name),
-            let blocks = file.footer.flatMap({ file.block($0.index)?.handles }),
+            let blocks = file.dataBlocks,
             let end = blocks.last?.end
         else { return 0 }
         var offsets = (0..<Self.sampleCount).map {

@@ -34,6 +34,8 @@ public final class RocksDBStorage: StorageEngine {
     let handles: RocksDBHandles
     /// Tables in which a damaged block was met, and that were not looked into since.
     let suspectedTables = Mutex<Set<String>>([])
+    /// Tables that an error has named, and that were not found intact since.
+    let corruptTables = Mutex<Set<String>>([])
     /// How often corrupt blocks were given up: compactions that failed before may succeed now.
     let repairCount = Atomic<Int>(0)
     /// Held while RocksDB takes a table over.
@@ -82,7 +84,7 @@ public final class RocksDBStorage: StorageEngine {
         }
         self.mark = mark
         try Self.check(mark, options)
-        for (name, _) in DataDirectory.files(options.directory, suffix: Self.draftSuffix) {
+        for (name, _) in DataDirectory.files(options.directory, suffix: TableDraft.suffix) {
             try DataDirectory.remove(options.directory + "/" + name)
         }
         handles = try RocksDBHandles(options, compacts: !isRecovered)
@@ -286,6 +288,15 @@ public final class RocksDBStorage: StorageEngine {
     public func flush() throws(StorageError) {
         checkOpen()
         try handles.flush()
+    }
+
+    public func partitionIndexes() {
+        checkOpen()
+        for family in Family.allCases {
+            unsafe martlet_partition_indexes(
+                UnsafeMutableRawPointer(handles.database),
+                UnsafeMutableRawPointer(handles.pointer(family)))
+        }
     }
 
     public var spaceState: SpaceState {

@@ -1,3 +1,4 @@
+internal import MartletEssentials
 internal import MartletRecords
 internal import Synchronization
 
@@ -23,6 +24,8 @@ public struct SpaceReclaimer: Sendable {
     private static let vainNsMax: UInt64 = 50_000_000
     /// Such sampling takes a twentieth of the time at most.
     private static let restFactor: UInt64 = 19
+    /// What it may read: a little each second and for each change, and how much can be saved up.
+    private static let vainBytes = (perSecond: 256 << 10, perChange: 256, max: 4 << 20)
     /// A file that its compaction has left in place is not tried again for so long, or until
     /// corrupt blocks are given up.
     private static let retryNs: UInt64 = 600_000_000_000
@@ -33,8 +36,12 @@ public struct SpaceReclaimer: Sendable {
     /// The files and the sequence number at the start of this round.
     private var known: Set<String> = []
     private var sequence: UInt64 = 0
+    /// The sequence number at the last step.
+    private var stepSequence: UInt64?
     private var roundBeganNs: UInt64?
     private var isQuiet = false
+    /// The bytes that sampling may still read in vain.
+    private var allowance = Self.vainBytes.perSecond
     private var failedNs: [String: UInt64] = [:]
     private var repairCount = 0
     private var restUntilNs: UInt64 = 0
@@ -53,6 +60,10 @@ public struct SpaceReclaimer: Sendable {
         storage.checkOpen()
         let beganNs = nowNs()
         try trimLog(storage, beganNs)
+        let latest = storage.handles.latestSequence
+        let changes = Int(clamping: latest - (exchange(&stepSequence, with: latest) ?? latest))
+        allowance += Self.vainBytes.perSecond + changes * Self.vainBytes.perChange
+        allowance = min(allowance, Self.vainBytes.max)
         if waiting.isEmpty { beginRound(storage, beganNs) }
         var compactions = 0
         var vainNs: UInt64 = 0
@@ -63,11 +74,13 @@ public struct SpaceReclaimer: Sendable {
                 if restMs > 0 { restUntilNs = nowNs() + restMs * 1_000_000 }
                 continue
             }
-            guard let table = waiting.popLast() else { break }
+            guard allowance > 0, let table = waiting.popLast() else { break }
             let startNs = nowNs()
             let share = storage.garbageShare(of: table)
             plan.note(share, of: table)
-            if share < GarbagePlan.quietShareMin { vainNs += nowNs() - startNs }
+            guard share < GarbagePlan.quietShareMin else { continue }
+            vainNs += nowNs() - startNs
+            allowance -= RocksDBStorage.samplingBytes(of: table)
         }
         restUntilNs = max(restUntilNs, beganNs + vainNs * Self.restFactor)
         return compactions

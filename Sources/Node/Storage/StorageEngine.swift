@@ -33,19 +33,9 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// the last batch that a caller has accepted before it saw that state.
     func writeIntoReserve(_ batch: borrowing WriteBatch) throws(StorageError) -> WriteResult
 
-    /// The bytes of an SST file with these records, which any node can ingest. Never on a loop.
-    ///
-    /// - Parameter chunks: at least one record. The keys ascend over all chunks.
-    func buildTable(_ chunks: [PackedRecords], for family: Family) throws(StorageError) -> [UInt8]
-
-    /// Writes the result of `buildTable` to disk, and returns the step that ingests it, bypassing
-    /// the WAL and the memtables. Blocks, but delays no other operation.
-    ///
-    /// - Parameter keys: for a file from another node, which is refused if it is corrupt or has a
-    ///   key outside `start..<end`.
-    func prepareIngest(
-        table: [UInt8], within keys: (start: [UInt8], end: [UInt8])?, into family: Family
-    ) throws(StorageError) -> Ingest
+    /// From now on, SST files get partitioned indexes and filters. Earlier releases read such
+    /// files, but cannot salvage them.
+    func partitionIndexes()
 
     /// Makes everything durable that was written before the call. Blocks for an fsync.
     ///
@@ -110,6 +100,10 @@ public protocol StorageEngine: AnyObject, Sendable {
     /// since the last call, except in the meta family. Reads these tables whole: never on a loop.
     func findDamagedBlocks(countMax: Int) throws(StorageError) -> [DamagedBlocks]
 
+    /// Whether an SST file in which corruption was met is still in use and corrupt. Reads such a
+    /// file: never on a loop.
+    func hasCorruptTables() throws(StorageError) -> Bool
+
     /// Those of these blocks of objects whose whole key range was deleted after their file was
     /// written. Only range deletions that are in SST files count: see `flush`. Never on a loop.
     func deletedBlocks(among all: [DamagedBlocks]) throws(StorageError) -> [DamagedBlocks]
@@ -159,14 +153,6 @@ extension StorageEngine {
         try read(key, from: family, mayBlock: mayBlock, fillsCache: true)
     }
 
-    /// Builds an SST file of the records, if there are any, and prepares its ingestion.
-    public func prepareIngest(
-        _ chunks: [PackedRecords], into family: Family
-    ) throws(StorageError) -> Ingest {
-        guard chunks.contains(where: { $0.count > 0 }) else { return {} }
-        return try prepareIngest(table: buildTable(chunks, for: family), within: nil, into: family)
-    }
-
     /// Writes what cannot be put off: waits through stalls, and a full disk is an error.
     package func writeOrThrow(_ batch: borrowing WriteBatch) throws(StorageError) {
         guard try write(batch, mayStall: true) == .written else {
@@ -201,10 +187,3 @@ public enum ScanEnd: Equatable, Sendable {
     /// A limit was reached or the visitor stopped: `next` is the first key that was not visited.
     case more(next: [UInt8])
 }
-
-/// Puts in what `StorageEngine.prepareIngest` was given; each record replaces what there is under
-/// its key. They are durable when this returns, and after an error there or not, but all alike.
-///
-/// To be called once. Blocks, and all writes wait for a part of it: neither for a loop, nor for a
-/// thread that gives way to others.
-public typealias Ingest = @Sendable () throws(StorageError) -> Void

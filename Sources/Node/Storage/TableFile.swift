@@ -20,7 +20,11 @@ struct TableFile {
         guard found == size else {
             return found.map { "it has \($0) bytes of \(size)" } ?? "it is missing"
         }
-        return unsafe Self.text(taking: martlet_table_check(path, isWhole ? 1 : 0))
+        let defect = unsafe Self.text(taking: martlet_table_check(path, isWhole ? 1 : 0))
+        guard defect == nil, isWhole, let filter = BlockFile(path)?.corruptFilters.first else {
+            return defect
+        }
+        return "its filter is corrupt at offset \(filter.offset)"
     }
 
     /// Takes the table out of the list of those that the database consists of.

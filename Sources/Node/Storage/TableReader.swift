@@ -4,6 +4,7 @@ internal import MartletCRocksDBEvents
 /// Reads one table file by itself, whether it is part of an open database or not.
 @safe struct TableReader: ~Copyable {
     typealias Visit = (_ key: [UInt8], _ value: [UInt8]) -> Bool
+    typealias VisitInPlace = (_ key: Span<UInt8>, _ value: Span<UInt8>) -> Bool
 
     private let table: OpaquePointer
 
@@ -44,14 +45,20 @@ internal import MartletCRocksDBEvents
         }
     }
 
-    /// Where the blocks with its records end.
-    var dataSize: UInt64 { unsafe martlet_table_data_size(table) }
-
     /// What is wrong with the first record from `key` on, in RocksDB's words; nil for nothing.
     func defect(at key: [UInt8]) -> String? { read(from: key) { _, _ in false } }
 
     /// Returns the damage that was met before the table's end, or before `visit` returned false.
     func read(from start: [UInt8], _ visit: Visit) -> String? {
+        readInPlace(from: start) { visit(Self.copy(of: $0), Self.copy(of: $1)) }
+    }
+
+    static func copy(of bytes: Span<UInt8>) -> [UInt8] {
+        unsafe bytes.withUnsafeBufferPointer { unsafe Array($0) }
+    }
+
+    /// The same without copies.
+    func readInPlace(from start: [UInt8], _ visit: VisitInPlace) -> String? {
         withoutActuallyEscaping(visit) { visit in
             let visitor = Visitor(visit)
             let defect = unsafe start.withUnsafeBytes { start in
@@ -62,9 +69,10 @@ internal import MartletCRocksDBEvents
                     guard let context = unsafe context else { return 0 }
                     let visitor = unsafe Unmanaged<Visitor>.fromOpaque(context)
                         .takeUnretainedValue()
-                    let goesOn = visitor.visit(
-                        unsafe [UInt8](UnsafeRawBufferPointer(start: key, count: keySize)),
-                        unsafe [UInt8](UnsafeRawBufferPointer(start: value, count: valueSize)))
+                    let name = unsafe UnsafeRawBufferPointer(start: key, count: keySize)
+                    let bytes = unsafe UnsafeRawBufferPointer(start: value, count: valueSize)
+                    let goesOn = unsafe visitor.visit(
+                        Span(_unsafeBytes: name), Span(_unsafeBytes: bytes))
                     return goesOn ? 1 : 0
                 }
             }
@@ -76,8 +84,8 @@ internal import MartletCRocksDBEvents
 
     /// What a C function can be handed in place of a closure.
     private final class Visitor {
-        let visit: Visit
+        let visit: VisitInPlace
 
-        init(_ visit: @escaping Visit) { self.visit = visit }
+        init(_ visit: @escaping VisitInPlace) { self.visit = visit }
     }
 }

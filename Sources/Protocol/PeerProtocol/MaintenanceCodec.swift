@@ -14,6 +14,8 @@ extension MaintenanceRequest {
             case .roots(_, let roots): .antiEntropy(.roots(roots))
             case .sums(_, let scale, let span, let nodes):
                 .antiEntropy(.sums(scale: scale, span: span, nodes))
+            case .counts(_, let scale, let span, let nodes):
+                .antiEntropy(.counts(scale: scale, span: span, nodes))
             case .keys(_, let from, let to, let comparison, let scale, let digests):
                 .antiEntropy(
                     .keys(
@@ -25,8 +27,7 @@ extension MaintenanceRequest {
             case .hints: .purge(.hints)
             case .tombstones(_, let tombstones): .purge(.confirm(tombstones))
             case .purge(_, let ms, let tombstones): .purge(.delete(tombstones, watermarkMs: ms))
-            case .records(_, let from): .stream(from: from, acceptsFile: false)
-            case .file(_, let from): .stream(from: from, acceptsFile: true)
+            case .records(_, let from): .stream(from: from)
             }
     }
 
@@ -37,6 +38,8 @@ extension MaintenanceRequest {
             case .antiEntropy(.roots(let roots)): .roots(position: position, roots)
             case .antiEntropy(.sums(let scale, let span, let nodes)):
                 .sums(position: position, scale: scale, span: span, nodes)
+            case .antiEntropy(.counts(let scale, let span, let nodes)):
+                .counts(position: position, scale: scale, span: span, nodes)
             case .antiEntropy(.keys(let keys)):
                 .keys(
                     position: position, from: keys.from, to: keys.to, keys.comparison,
@@ -48,8 +51,7 @@ extension MaintenanceRequest {
             case .purge(.confirm(let tombstones)): .tombstones(position: position, tombstones)
             case .purge(.delete(let tombstones, let ms)):
                 .purge(position: position, watermarkMs: ms, tombstones)
-            case .stream(let from, acceptsFile: false): .records(position: position, from: from)
-            case .stream(let from, acceptsFile: true): .file(position: position, from: from)
+            case .stream(let from): .records(position: position, from: from)
             }
         return .tree(id: id, request)
     }
@@ -62,13 +64,15 @@ extension AntiEntropyResponse {
         case .differing(let indices): self = .differing(indices)
         case .wanted(let indices, let until):
             self = .wanted(indices, until: until.isEmpty ? nil : until)
-        case .timestamp, .records, .file: return nil
+        case .sums(let sums): self = .sums(sums)
+        case .timestamp, .records: return nil
         }
     }
 
     public func message(id: UInt64) -> PeerMessage {
         switch self {
         case .differing(let indices): .treeTold(id: id, .differing(indices))
+        case .sums(let sums): .treeTold(id: id, .sums(sums))
         case .wanted(let indices, let until):
             .treeTold(id: id, .wanted(indices, until: until ?? []))
         }
@@ -115,23 +119,14 @@ extension WatermarkResponse {
 
 extension StreamResponse {
     public init?(_ message: PeerMessage) {
-        guard case .treeTold(_, let response) = message else { return nil }
-        switch response {
-        case .records(let records, let next, let scale):
-            self.init(.records(records), next: next.isEmpty ? nil : next, scale: scale)
-        case .file(let file, let summary, let next, let scale):
-            self.init(.file(file, summary: summary), next: next.isEmpty ? nil : next, scale: scale)
-        case .differing, .wanted, .timestamp: return nil
+        guard case .treeTold(_, .records(let records, let next, let scale)) = message else {
+            return nil
         }
+        self.init(records, next: next.isEmpty ? nil : next, scale: scale)
     }
 
     public func message(id: UInt64) -> PeerMessage {
-        switch contents {
-        case .records(let records):
-            .treeTold(id: id, .records(records, next: next ?? [], scale: scale))
-        case .file(let file, let summary):
-            .treeTold(id: id, .file(file, summary: summary, next: next ?? [], scale: scale))
-        }
+        .treeTold(id: id, .records(records, next: next ?? [], scale: scale))
     }
 }
 

@@ -7,7 +7,7 @@ public enum MaintenanceRequest: Sendable, Equatable {
     /// Asks whether the receiver's purge watermark is later than the sender's.
     case watermark(ownMs: UInt64)
     /// The sender is receiving the partition, and asks for its records from this record key on.
-    case stream(from: [UInt8], acceptsFile: Bool)
+    case stream(from: [UInt8])
 }
 
 /// A response that the codec can send as a peer message.
@@ -21,6 +21,8 @@ public enum AntiEntropyRequest: Sendable, Equatable {
     case roots([PartitionRoot])
     /// Asks which of these runs of `span` segments differ. They ascend.
     case sums(scale: UInt8, span: UInt16, [TreeNode])
+    /// Asks for the sums of such runs. Each digest is the sender's count of keys.
+    case counts(scale: UInt8, span: UInt16, [TreeNode])
     /// Asks which of these keys the receiver lacks. It first sends those that the sender lacks.
     case keys(KeyRangeDigests)
 }
@@ -48,6 +50,8 @@ public struct KeyRangeDigests: Sendable, Equatable {
 public enum AntiEntropyResponse: MaintenanceResponse, Equatable {
     /// The indices of the roots or sums that differ.
     case differing([UInt16])
+    /// One for each run.
+    case sums([RunSum])
     /// The indices of the keys to send.
     ///
     /// - Parameter until: the record key at which the receiver stopped reading; nil for the end.
@@ -86,21 +90,15 @@ public enum WatermarkResponse: MaintenanceResponse, Equatable {
 
 /// A chunk of a partition that is being streamed.
 public struct StreamResponse: MaintenanceResponse, Equatable {
-    public enum Contents: Sendable, Equatable {
-        /// See `PackedRecords`.
-        case records([UInt8])
-        /// An SST file, and the Merkle leaves and key counts of its records.
-        case file([UInt8], summary: [UInt8])
-    }
-
-    public let contents: Contents
+    /// See `PackedRecords`.
+    public let records: [UInt8]
     /// The record key to continue from; nil at the end of the partition.
     public let next: [UInt8]?
     /// The scale of the sender's Merkle tree.
     public let scale: UInt8
 
-    public init(_ contents: Contents, next: [UInt8]?, scale: UInt8) {
-        self.contents = contents
+    public init(_ records: [UInt8], next: [UInt8]?, scale: UInt8) {
+        self.records = records
         self.next = next
         self.scale = scale
     }

@@ -16,8 +16,9 @@ internal import MartletEssentials
 //                   segments, else u64
 //    15 keys        first record key and end of the range, u8 `KeyComparison`, u8 scale of
 //                   segments, digests (AntiEntropy owns their format)
-//    16 records     first record key. Only sent during a plan, and so only to builds that know it
-//    17 file        the same, and the response may be an SST file. Needs feature level 3
+//    16 records     first record key. Below feature level 6 only from a node that is joining
+//    17 file        the same from an earlier release, which would also accept an SST file
+//    18 counts      as 14, with the sender's key counts in place of digests. Needs feature level 6
 //
 // The other kinds belonged to builds that are no longer sent any.
 //
@@ -28,7 +29,8 @@ internal import MartletEssentials
 //     3 timestamp  u64 ms since 1970
 //     4 records    record key to continue from (empty: that was all), u8 scale of the sender's
 //                  tree, records (see `PackedRecords`)
-//     5 file       record key and scale as before, summary (see `StreamTally`), SST file
+//     5            reserved
+//     6 sums       varint count; each u64 marks, u64 locator, varint keys. It answers 18
 
 /// A run of segments of a partition, and a hash of what the sender holds in it.
 public struct TreeNode: Sendable, Equatable {
@@ -39,6 +41,19 @@ public struct TreeNode: Sendable, Equatable {
     public init(first: UInt16, digest: UInt64) {
         self.first = first
         self.digest = digest
+    }
+}
+
+/// What the sender holds in a run of segments: see `KeySum` in AntiEntropy.
+public struct RunSum: Sendable, Equatable {
+    public var marks: UInt64
+    public var locator: UInt64
+    public var count: UInt32
+
+    public init(marks: UInt64, locator: UInt64, count: UInt32) {
+        self.marks = marks
+        self.locator = locator
+        self.count = count
     }
 }
 
@@ -89,6 +104,7 @@ public enum KeyComparison: UInt8, Sendable {
 /// A request about a partition, as it is on the wire: see `MaintenanceRequest`.
 public enum TreeRequest: Sendable, Equatable {
     case sums(position: UInt64, scale: UInt8, span: UInt16, [TreeNode])
+    case counts(position: UInt64, scale: UInt8, span: UInt16, [TreeNode])
     case roots(position: UInt64, [PartitionRoot])
     case keys(
         position: UInt64, from: [UInt8], to: [UInt8], KeyComparison, scale: UInt8,
@@ -98,7 +114,6 @@ public enum TreeRequest: Sendable, Equatable {
     case hints(position: UInt64)
     case watermark(position: UInt64, ms: UInt64)
     case records(position: UInt64, from: [UInt8])
-    case file(position: UInt64, from: [UInt8])
 
     /// A position of the partition.
     public var position: UInt64 {
@@ -106,15 +121,16 @@ public enum TreeRequest: Sendable, Equatable {
         case .sums(let position, _, _, _), .roots(let position, _),
             .keys(let position, _, _, _, _, _), .tombstones(let position, _),
             .purge(let position, _, _), .hints(let position), .watermark(let position, _),
-            .records(let position, _), .file(let position, _):
+            .records(let position, _), .counts(let position, _, _, _):
             position
         }
     }
 
     func encode(into bytes: inout [UInt8]) {
         switch self {
-        case .sums(let position, let scale, let span, let nodes):
-            bytes.append(14)
+        case .sums(let position, let scale, let span, let nodes),
+            .counts(let position, let scale, let span, let nodes):
+            if case .sums = self { bytes.append(14) } else { bytes.append(18) }
             bytes.appendLittleEndian(position)
             bytes.append(scale)
             bytes.appendLittleEndian(span)
@@ -166,10 +182,6 @@ public enum TreeRequest: Sendable, Equatable {
             bytes.append(16)
             bytes.appendLittleEndian(position)
             bytes.appendSized(from)
-        case .file(let position, let from):
-            bytes.append(17)
-            bytes.appendLittleEndian(position)
-            bytes.appendSized(from)
         }
     }
 
@@ -177,7 +189,7 @@ public enum TreeRequest: Sendable, Equatable {
         let kind = try reader.readByte()
         let position = try reader.readLittleEndian(UInt64.self)
         switch kind {
-        case 14:
+        case 14, 18:
             let scale = try reader.readByte()
             let span = try reader.readLittleEndian(UInt16.self)
             let count = try reader.readCount(max: Int(UInt16.max))
@@ -194,7 +206,10 @@ public enum TreeRequest: Sendable, Equatable {
                     : try reader.readLittleEndian(UInt64.self)
                 nodes.append(TreeNode(first: first, digest: digest))
             }
-            self = .sums(position: position, scale: scale, span: span, nodes)
+            self =
+                kind == 14
+                ? .sums(position: position, scale: scale, span: span, nodes)
+                : .counts(position: position, scale: scale, span: span, nodes)
         case 15:
             let from = try reader.readSized(max: TreeResponse.keySizeMax)
             let to = try reader.readSized(max: TreeResponse.keySizeMax)
@@ -222,11 +237,8 @@ public enum TreeRequest: Sendable, Equatable {
                 position: position, watermarkMs: watermarkMs, try [PeerTombstone](from: &reader))
         case 12: self = .hints(position: position)
         case 13: self = .watermark(position: position, ms: try reader.readLittleEndian())
-        case 16:
+        case 16, 17:
             self = .records(
-                position: position, from: try reader.readSized(max: TreeResponse.keySizeMax))
-        case 17:
-            self = .file(
                 position: position, from: try reader.readSized(max: TreeResponse.keySizeMax))
         default: throw .invalid("Merkle tree request")
         }
@@ -257,7 +269,7 @@ public enum TreeResponse: Sendable, Equatable {
     case wanted([UInt16], until: [UInt8])
     case timestamp(ms: UInt64)
     indirect case records([UInt8], next: [UInt8], scale: UInt8)
-    indirect case file([UInt8], summary: [UInt8], next: [UInt8], scale: UInt8)
+    case sums([RunSum])
 
     /// A record key has a position, a length and a kind beside the client's key.
     static let keySizeMax = PeerMessage.keySizeMax + 64
@@ -279,12 +291,14 @@ public enum TreeResponse: Sendable, Equatable {
             bytes.appendSized(next)
             bytes.append(scale)
             bytes.appendSized(records)
-        case .file(let file, let summary, let next, let scale):
-            bytes.append(5)
-            bytes.appendSized(next)
-            bytes.append(scale)
-            bytes.appendSized(summary)
-            bytes.appendSized(file)
+        case .sums(let sums):
+            bytes.append(6)
+            bytes.appendVarint(UInt64(sums.count))
+            for sum in sums {
+                bytes.appendLittleEndian(sum.marks)
+                bytes.appendLittleEndian(sum.locator)
+                bytes.appendVarint(UInt64(sum.count))
+            }
         }
     }
 
@@ -299,11 +313,16 @@ public enum TreeResponse: Sendable, Equatable {
             let next = try reader.readSized(max: Self.keySizeMax)
             let scale = try reader.readByte()
             self = .records(try reader.readSized(), next: next, scale: scale)
-        case 5:
-            let next = try reader.readSized(max: Self.keySizeMax)
-            let scale = try reader.readByte()
-            let summary = try reader.readSized()
-            self = .file(try reader.readSized(), summary: summary, next: next, scale: scale)
+        case 6:
+            var sums: [RunSum] = []
+            for _ in 0..<(try reader.readCount(max: Int(UInt16.max))) {
+                sums.append(
+                    RunSum(
+                        marks: try reader.readLittleEndian(),
+                        locator: try reader.readLittleEndian(),
+                        count: UInt32(clamping: try reader.readVarint())))
+            }
+            self = .sums(sums)
         default: throw .invalid("Merkle tree response")
         }
     }

@@ -38,6 +38,9 @@ import Testing
                     return other.differs(from: mark, in: runs[$0], scale: scale, salt: 7)
                 }
                 exchange.noteSums(differing: differing.map { UInt16($0) }, own)
+            case .fetchSums:
+                Issue.record("sums are fetched without thresholds")
+                return course
             case .rest:
                 course.rests += 1
                 other = later ?? other

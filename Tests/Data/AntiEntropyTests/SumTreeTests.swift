@@ -37,16 +37,18 @@ import Testing
         }
         var one = SumTree(isKnown: true)
         var other = SumTree(isKnown: true)
-        for (segment, mark) in marks { one.replace(.none, with: mark, in: segment, of: each) }
+        for (segment, mark) in marks {
+            one.replace(.none, with: mark, at: Position(rawValue: 0), in: segment, of: each)
+        }
         // With a detour.
         for (segment, mark) in marks.shuffled(using: &random) {
             let detour = KeyMark(value: ~mark.value, isTombstone: !mark.isTombstone)
-            other.replace(.none, with: detour, in: segment, of: each)
-            other.replace(detour, with: mark, in: segment, of: each)
+            other.replace(.none, with: detour, at: Position(rawValue: 0), in: segment, of: each)
+            other.replace(detour, with: mark, at: Position(rawValue: 0), in: segment, of: each)
         }
         #expect(one == other)
         #expect(one.sum(of: 0..<each).count == 500)
-        other.replace(marks[7].1, with: .none, in: marks[7].0, of: each)
+        other.replace(marks[7].1, with: .none, at: Position(rawValue: 0), in: marks[7].0, of: each)
         #expect(one.sum(of: 0..<each) != other.sum(of: 0..<each))
         #expect(one[marks[7].0] != other[marks[7].0])
     }
@@ -73,7 +75,8 @@ import Testing
             let partition = Int.random(in: 0..<256, using: &random)
             let segment = Int.random(in: 0..<each, using: &random)
             let mark = KeyMark(value: random.next(), isTombstone: random.oneIn(2))
-            trees[partition].replace(.none, with: mark, in: segment, of: each)
+            trees[partition].replace(
+                .none, with: mark, at: Position(rawValue: 0), in: segment, of: each)
             var value: [UInt8] = []
             if random.oneIn(5) {
                 trees[partition].cutMs = number
@@ -84,14 +87,14 @@ import Testing
                 TreeLog.LeafName(
                     partition: PartitionName(rawValue: UInt16(partition)), leaf: segment),
                 sum: trees[partition][segment])
-            TreeLog.append([leaf], to: &value)
+            TreeLog.append([leaf], .level6, to: &value)
             records[TreeLog.key(loop: partition % 2, number)] = value
         }
         for loops in [loops, 2, 1] {
             let sorted = records.sorted { $0.key.lexicographicallyPrecedes($1.key) }
                 .map { Record(key: $0.key, value: $0.value) }
             let (found, changes) = TreeLog.begin(
-                sorted, partitioning, loops: loops, holdsData: false)
+                sorted, partitioning, loops: loops, .level6, holdsData: false)
             #expect(found.whole == trees)
             for change in changes {
                 switch change {
@@ -110,13 +113,15 @@ import Testing
         trees[7].cutMs = 77
         var value: [UInt8] = []
         for partition in partitioning.all {
-            TreeLog.append(trees[partition.index], of: partitioning.name(of: partition), to: &value)
+            TreeLog.append(
+                trees[partition.index], of: partitioning.name(of: partition), .level6, to: &value)
         }
         var wanted = trees.flatMap { $0.split(into: 8) }
         func note(_ mark: KeyMark, _ at: Position, in trees: inout [SumTree], _ ring: Partitioning)
         {
             trees[ring.partition(of: at).index].replace(
-                .none, with: mark, in: Segments.index(of: at, ring, scale: scale),
+                .none, with: mark, at: Position(rawValue: 0),
+                in: Segments.index(of: at, ring, scale: scale),
                 of: Segments.count(of: ring, scale: scale))
         }
         for ring in rings {
@@ -129,17 +134,18 @@ import Testing
                 let partition = ring.partition(of: position)
                 let leaf = Segments.index(of: position, ring, scale: scale)
                 let name = TreeLog.LeafName(partition: ring.name(of: partition), leaf: leaf)
-                TreeLog.append([TreeLog.Leaf(name, sum: trees[partition.index][leaf])], to: &value)
+                TreeLog.append(
+                    [TreeLog.Leaf(name, sum: trees[partition.index][leaf])], .level6, to: &value)
             }
         }
         let records = [Record(key: TreeLog.key(loop: 0, 1), value: value)]
-        let found = TreeLog.begin(records, rings[2], loops: 3, holdsData: true).trees.whole
+        let found = TreeLog.begin(records, rings[2], loops: 3, .level6, holdsData: true).trees.whole
         for some in [found, trees] {
             #expect(zip(some, wanted).allSatisfy { $0.isKnown && $0.hasSums(of: $1) })
             #expect(some.indices.filter { some[$0].cutMs == 77 } == Array(56..<64))
         }
         // A start that goes by an older topology counts anew.
-        let older = TreeLog.begin(records, rings[1], loops: 3, holdsData: true).trees.whole
+        let older = TreeLog.begin(records, rings[1], loops: 3, .level6, holdsData: true).trees.whole
         #expect(older.allSatisfy { !$0.isKnown })
     }
 
@@ -159,7 +165,7 @@ import Testing
             for (position, mark) in keys {
                 let leaf = Segments.index(of: position, partitioning, scale: scale)
                 let count = Segments.count(of: partitioning, scale: scale)
-                tree.replace(.none, with: mark, in: leaf, of: count)
+                tree.replace(.none, with: mark, at: Position(rawValue: 0), in: leaf, of: count)
             }
             return tree
         }
@@ -177,22 +183,19 @@ import Testing
         // Of a part of a leaf nobody can tell more than the leaf.
         #expect(trees[0].sum(of: 5..<6, scale: 4) == trees[0][0])
         var value: [UInt8] = []
-        TreeLog.append(trees[2], of: partitioning.name(of: partition), to: &value)
+        TreeLog.append(trees[2], of: partitioning.name(of: partition), .level6, to: &value)
         let record = Record(key: TreeLog.key(loop: 0, 1), value: value)
-        for (scaleMax, scale) in [(Int.max, 4), (3, 3), (0, 0)] {
-            let (found, _) = TreeLog.begin(
-                [record], partitioning, loops: 1, scaleMax: scaleMax, holdsData: true)
-            #expect(found.whole[7] == trees[2].coarsened(to: scale))
-            #expect(found.whole[7].scale == scale)
-        }
+        let (found, _) = TreeLog.begin([record], partitioning, loops: 1, .level6, holdsData: true)
+        #expect(found.whole[7] == trees[2])
     }
 
     @Test func `what cannot be read is counted anew, and so is what no tree tells of`() {
         let damaged = Record(key: TreeLog.key(loop: 0, 1), value: [4, 1, 2])
-        let (trees, _) = TreeLog.begin([damaged], partitioning, loops: 1, holdsData: true)
+        let (trees, _) = TreeLog.begin([damaged], partitioning, loops: 1, .level6, holdsData: true)
         #expect(trees.whole.allSatisfy { !$0.isKnown })
         for holdsData in [false, true] {
-            let (trees, _) = TreeLog.begin([], partitioning, loops: 1, holdsData: holdsData)
+            let (trees, _) = TreeLog.begin(
+                [], partitioning, loops: 1, .level6, holdsData: holdsData)
             #expect(trees.whole.allSatisfy { $0.isKnown != holdsData })
         }
     }

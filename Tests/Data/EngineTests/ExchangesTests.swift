@@ -28,6 +28,8 @@ import Testing
         store = ReplicaStore(settings, topology.partitioning)
         context.routing.setReachable(Self.peer, true)
         exchanges.pairs.shardCounts = [Self.peer: 1]
+
+        context.settings.exchangeThresholds.streamKeys = nil
     }
 
     private var nowNs: UInt64 { context.now.monotonicNs }

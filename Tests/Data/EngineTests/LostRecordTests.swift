@@ -73,7 +73,7 @@ import Testing
         let record = Record(key: RecordKey.head(of: key), value: replica.records[1])
         for _ in 0..<3 { _ = scan(finding: [record], &replica) }
         var expected = KeySum.zero
-        expected.replace(.none, with: Object.digest(of: record))
+        expected.replace(.none, with: Object.digest(of: record), at: key.position)
         #expect(replica.plane.store.trees[partition, nil]?.total == expected)
     }
 }

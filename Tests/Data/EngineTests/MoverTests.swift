@@ -62,43 +62,6 @@ import Testing
         #expect(test.total(\.filesStreamed) > 0)
     }
 
-    @Test func `a receiver that cannot accept a file asks for the same keys as records`() throws {
-
-        cluster.governance.propose(.replicate(n: 4), at: 1)
-        var transfer: Transfer? { cluster[1].process?.control.topology?.transfers.first }
-        for _ in 0..<1000 where transfer?.stage != .seeding { cluster.wait(ms: 1) }
-        let topology = try #require(cluster[1].process?.control.topology)
-        let node = try #require(transfer?.newcomer)
-        let settings = ShardSettings(
-            node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
-        var context = ShardContext(settings, Routing(node: node, topology))
-        for member in topology.members where member.number != node {
-            context.routing.setReachable(member.number, true)
-        }
-        var store = ReplicaStore(settings, topology.partitioning)
-        var streams = IncomingStreams()
-        func requests() -> [(node: NodeNumber, id: UInt64, from: [UInt8], acceptsFile: Bool)] {
-            context.effects = []
-            context.now.monotonicNs += 100_000_000
-            streams.tick(&store, &context)
-            return context.effects.compactMap { effect in
-                guard case .send(let source, .tree(let id, let wire), _, _, _) = effect,
-                    case .stream(let from, let acceptsFile) = MaintenanceRequest(
-                        wire, isFromPurge: false)
-                else { return nil }
-                return (source, id, from, acceptsFile)
-            }
-        }
-        let first = try #require(requests().first)
-        #expect(first.acceptsFile)
-        let response = StreamResponse(.file([1], summary: [1]), next: nil, scale: 0)
-        streams.receive(
-            PeerResponse(id: first.id, node: first.node, message: response.message(id: first.id)),
-            &store, &context)
-        let second = requests().first { $0.from == first.from }
-        #expect(second?.acceptsFile == false)
-    }
-
     @Test func `a node gets nothing to serve while its clock is wrong`() throws {
         cluster[4].skewMs = 7_200_000
         cluster.wait(ms: 3000)

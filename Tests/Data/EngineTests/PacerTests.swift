@@ -338,11 +338,12 @@ private struct Foreground {
     }
 
     @Test(arguments: [0, 20])
-    func `only an idle shard sends files, if its rate allows`(commands: Int) {
+    func `streams keep their own minimum beside clients that slow the rest`(commands: Int) {
         var load = Foreground()
-        load.pass(seconds: 3, commands: commands)
-        #expect(load.pacer.allowsFile(of: 4 << 20) == (commands == 0))
-        load.pacer.settings.streamRateMax = 1 << 20
-        #expect(!load.pacer.allowsFile(of: 4 << 20))
+        (load.pacer.settings.streamRateMin, load.pacer.settings.streamRateMax) = (50 << 20, 1 << 30)
+        load.pass(seconds: 10, commands: commands, nsPerByte: 1000)
+        #expect(load.pacer.streamRate == (commands == 0 ? 1 << 30 : 50 << 20))
+        load.pacer.noteStreamed(bytes: 2 * load.pacer.streamRate, nowNs: 20_000_000_000)
+        #expect(load.pacer.streamDueNs == 21_900_000_000)
     }
 }

@@ -226,7 +226,8 @@ private enum CounterExamples {
     }
 
     static func delayedPersist() throws -> Bool {
-        let stage = try StagedCluster()
+        // The sweeper would drop the value first.
+        let stage = try StagedCluster(expiryGraceMs: 10_000)
         try stage.send("SET k v PX 300", at: 1)
         stage.cluster.wait(ms: 200)
         stage.hold(from: [1], to: [2, 3])

@@ -36,7 +36,7 @@ import Testing
 
     @Test mutating func `what was verified before a doubt is not so after it`() {
         pair.noteEqual(asOf: 10)
-        pair.invalidate(20)
+        pair.invalidate(19)
         #expect(!pair.isVerified)
         pair.noteEqual(asOf: 15)
         #expect(!pair.isVerified)

@@ -19,7 +19,8 @@ import Testing
     private let test: SessionCluster
 
     init() throws {
-        test = try SessionCluster { $0.shards = 2 }
+        // What has expired stays stored, unless a bound removes it.
+        test = try SessionCluster { ($0.shards, $0.bounds.expiryGraceMs) = (2, 60_000) }
         test.setKeyspace("c:")
     }
 

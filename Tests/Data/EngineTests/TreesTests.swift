@@ -37,7 +37,7 @@ import Testing
         let node = NodeNumber(rawValue: 1)
         var settings = ShardSettings(
             node: node, acknowledgesDurable: false, cacheBytesMax: 1 << 20)
-        settings.treeScaleMax = 1
+        settings.treeBytesMax = 300_000
         settings.leafKeysMax = 0
         var context = ShardContext(settings, Routing(node: node, topology))
         context.now = Now(monotonicNs: 1, wallMs: 1)

@@ -97,7 +97,7 @@ import Testing
             "partitions 100",
             "x.conf:1: 'partitions' must be a power of two from 64 to 16384, not '100'"
         ),
-        ("memory 1mb", "x.conf:1: 'memory' must be 64mb to 16tb, not '1mb'"),
+        ("memory 1mb", "x.conf:1: 'memory' must be auto, or 64mb to 16tb, not '1mb'"),
         ("wal-sync never", "x.conf:1: 'wal-sync' must be always, or 1 to 60000 ms, not 'never'"),
         (
             "log-level loud",

@@ -93,4 +93,11 @@ import Testing
         try Setting.find("stream-rate-max").set([stream], in: &configuration)
         #expect(configuration.idleStreamRate == rate)
     }
+
+    @Test(arguments: [(256, 64), (512, 192), (2048, 1024), (65_536, 32_768)])
+    func `automatic memory leaves room for clients and the page cache`(machine: Int, memory: Int) {
+        var configuration = Configuration()
+        configuration.clientMemoryBytesMax = 256 << 20
+        #expect(configuration.automaticMemory(of: machine << 20) == memory << 20)
+    }
 }

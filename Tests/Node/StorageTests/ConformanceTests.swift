@@ -53,50 +53,6 @@ import Testing
     }
 
     @Test(arguments: Engine.allCases)
-    func `what is ingested replaces what was there, and gives way to what comes later`(
-        _ engine: Engine
-    ) throws {
-        let subject = try Subject(engine)
-        defer { subject.close() }
-        let storage = subject.storage
-        for key in ["a", "b"] { try storage.put(key, "before") }
-        let chunks = [["b", "c"], [], ["d"]].map { keys in
-            var chunk = PackedRecords()
-            let value = Array("ingested".utf8)
-            for key in keys.map({ Array($0.utf8) }) {
-                chunk.append(key: key.span, value: value.span)
-            }
-            return chunk
-        }
-        try storage.prepareIngest(chunks, into: .objects)()
-        try storage.prepareIngest([], into: .objects)()
-        try storage.put("d", "after")
-        let values = try storage.keys().map { try storage.get($0) }
-        #expect(values == ["before", "ingested", "ingested", "after"])
-    }
-
-    @Test(arguments: Engine.allCases)
-    func `another node's file is ingested only if its keys are in range`(_ engine: Engine) throws {
-        let (source, subject) = (try Subject(engine), try Subject(engine))
-        defer { for each in [source, subject] { each.close() } }
-        var records = PackedRecords()
-        for key in ["b", "c"].map({ Array($0.utf8) }) {
-            records.append(key: key.span, value: key.span)
-        }
-        let file = try source.storage.buildTable([records], for: .objects)
-        func ingest(from start: String, to end: String) throws {
-            let range = (Array(start.utf8), Array(end.utf8))
-            try subject.storage.prepareIngest(table: file, within: range, into: .objects)()
-        }
-        #expect(try failure { try ingest(from: "ba", to: "d") }.name == "refused")
-        #expect(try failure { try ingest(from: "b", to: "c") }.name == "refused")
-        #expect(try subject.storage.keys() == [])
-        try ingest(from: "b", to: "ca")
-        #expect(try subject.storage.keys().map { try subject.storage.get($0) } == ["b", "c"])
-        #expect(try source.storage.keys() == [])
-    }
-
-    @Test(arguments: Engine.allCases)
     func `changes of a batch apply in their order`(_ engine: Engine) throws {
         let subject = try Subject(engine)
         defer { subject.close() }

@@ -23,12 +23,7 @@ import Testing
     }
 
     private func ingest(_ partition: Int, _ storage: RocksDBStorage) throws {
-        var chunk = PackedRecords()
-        for number in numbers(of: partition) {
-            let (key, value) = (Sample.key(number), Sample.value(number))
-            chunk.append(key: key.span, value: value.span)
-        }
-        try storage.prepareIngest([chunk], into: .objects)()
+        try storage.ingest(numbers(of: partition))
     }
 
     private func level0(_ storage: RocksDBStorage) -> Int {
@@ -56,11 +51,8 @@ import Testing
         defer { storage.close() }
         try write(Array(0..<31), storage)
         try storage.flush()
-        var table = PackedRecords()
-        for key in [0, 30 << 58].map(Sample.key) { table.append(key: key.span, value: key.span) }
-        let ingests = try (0..<40).map { _ in try storage.prepareIngest([table], into: .objects) }
-        for ingest in ingests {
-            try ingest()
+        for file in try (0..<40).map({ _ in try storage.draft([0, 30 << 58]) }) {
+            try file.ingest()
             #expect(level0(storage) <= RocksDBOptions.level0IngestFiles)
         }
     }
@@ -76,35 +68,23 @@ import Testing
         try ingest(3, storage)
         let found = try storage.read(Sample.key(number), from: .objects, mayBlock: true)
         #expect(found == .found(Sample.value(number)))
-        #expect(try scratch.files(RocksDBStorage.draftSuffix) == [])
+        #expect(try scratch.files(TableDraft.suffix) == [])
     }
 
-    @Test func `a corrupt file from another node is refused and removed`() throws {
+    @Test(arguments: [200, 20_000])
+    func `a filtered file leaves the records that were there`(count: Int) throws {
         let scratch = try Scratch()
         let storage = try scratch.open()
         defer { storage.close() }
-        var records = PackedRecords()
-        for number in 0..<200 {
-            let (key, value) = (Sample.key(number), Sample.value(number))
-            records.append(key: key.span, value: value.span)
-        }
-        let file = try storage.buildTable([records], for: .objects)
-        func flipped(at offset: Int) -> [UInt8] {
-            var bytes = file
-            bytes[offset] ^= 0x10
-            return bytes
-        }
-        let corrupt = [
-            [], Array(file.dropLast()), Array(file.dropFirst()), flipped(at: 0),
-            flipped(at: file.count / 2), flipped(at: file.count - 51), flipped(at: file.count - 1),
-        ]
-        for bytes in corrupt {
-            let error = try failure {
-                try storage.prepareIngest(table: bytes, within: ([], [0xFF]), into: .objects)()
-            }
-            #expect(error.name == "refused" && !error.isDamage)
-        }
-        #expect(try scratch.files(RocksDBStorage.draftSuffix) == [])
-        #expect(try storage.countKeys() == 0)
+        try storage.put(7..<8, valueSize: 5)
+        try storage.draft(0..<count).ingest { key, _ in Array(key) != Sample.key(7) }
+        // A small one goes through the WAL.
+        #expect(storage.handles.tables().isEmpty == (count == 200))
+        try storage.draft(count..<2 * count).ingest { _, _ in false }
+        _ = try storage.draft(count..<2 * count)
+        let kept = try storage.read(Sample.key(7), from: .objects, mayBlock: true)
+        #expect(kept == .found(Sample.value(7, size: 5)))
+        #expect(try storage.numbers() == Array(0..<count))
+        #expect(try scratch.files(TableDraft.suffix) == [])
     }
 }

@@ -58,7 +58,7 @@ import Testing
         for turn in 0..<6 {
             var chunk = PackedRecords()
             chunk.append(key: key.span, value: key.span)
-            try storage.prepareIngest([chunk], into: .objects)()
+            try storage.draft(chunk).ingest()
             if turn % 3 == 2 { try storage.put("a", "written") }
         }
         if isInOrder { try storage.closeInOrder() } else { storage.close() }

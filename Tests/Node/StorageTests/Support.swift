@@ -153,16 +153,6 @@ extension StorageEngine {
         _ = try write(batch, mayStall: true)
     }
 
-    /// As one SST file.
-    func ingest(_ numbers: Range<Int>) throws {
-        var chunk = PackedRecords()
-        for number in numbers {
-            let (key, value) = (Sample.key(number), Sample.value(number))
-            chunk.append(key: key.span, value: value.span)
-        }
-        try prepareIngest([chunk], into: .objects)()
-    }
-
     /// The numbers of all keys that can be read.
     func numbers() throws -> [Int] {
         var found: [Int] = []
@@ -183,6 +173,28 @@ extension StorageEngine {
         }
         return count
     }
+}
+
+extension RocksDBStorage {
+    /// A finished file.
+    func draft(_ numbers: some Sequence<Int>) throws -> TableDraft {
+        var chunk = PackedRecords()
+        for number in numbers {
+            let (key, value) = (Sample.key(number), Sample.value(number))
+            chunk.append(key: key.span, value: value.span)
+        }
+        return try draft(chunk)
+    }
+
+    func draft(_ chunk: PackedRecords) throws -> TableDraft {
+        let file = TableDraft(for: self)
+        try file.append(chunk)
+        try file.finish()
+        return file
+    }
+
+    /// As one SST file.
+    func ingest(_ numbers: some Sequence<Int>) throws { try draft(numbers).ingest() }
 }
 
 extension Array where Element == UInt8 {

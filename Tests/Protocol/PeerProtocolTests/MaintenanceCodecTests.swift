@@ -28,8 +28,8 @@ import Testing
             (.purge(.confirm(tombstones)), "0a", "01\(five)016b\(five)"),
             (.purge(.delete(tombstones, watermarkMs: 5)), "0b", "\(five)01\(five)016b\(five)"),
             (.watermark(ownMs: 5), "0d", five),
-            (.stream(from: [7], acceptsFile: false), "10", "0107"),
-            (.stream(from: [7], acceptsFile: true), "11", "0107"),
+            (.stream(from: [7]), "10", "0107"),
+            (.antiEntropy(.counts(scale: 3, span: 1, [node])), "12", "030100010205000000"),
         ]
         for (request, kind, rest) in golden {
             let message = request.message(id: 1, position: 5)
@@ -69,11 +69,11 @@ import Testing
         expect(WatermarkResponse.later(ms: 5), "03\(five)", WatermarkResponse.init)
         expect(WatermarkResponse.notLater, "0100", WatermarkResponse.init)
         expect(
-            StreamResponse(.records([7]), next: [9], scale: 2), "040109020107", StreamResponse.init)
-        expect(StreamResponse(.records([]), next: nil, scale: 2), "04000200", StreamResponse.init)
+            StreamResponse([7], next: [9], scale: 2), "040109020107", StreamResponse.init)
+        expect(StreamResponse([], next: nil, scale: 2), "04000200", StreamResponse.init)
         expect(
-            StreamResponse(.file([7], summary: [8]), next: [9], scale: 2), "0501090201080107",
-            StreamResponse.init)
+            AntiEntropyResponse.sums([RunSum(marks: 5, locator: 5, count: 3)]),
+            "0601\(five)\(five)03", AntiEntropyResponse.init)
         let refusal = HandoffRefusal(index: 3, reason: .clock)
         expect(.handedOver(id: 1, windowBytes: 9, refused: [refusal]), "280109010302")
         expect(.hintsKept(id: 1, hints: []), "290100")

@@ -123,8 +123,8 @@ enum PeerSamples {
         .treeTold(id: 24, .wanted([3], until: [9])),
         .tree(id: 25, .records(position: 7, from: [1, 2])),
         .treeTold(id: 26, .records([1, 8, 1, 9], next: [3], scale: 1)),
-        .tree(id: 25, .file(position: 7, from: [1, 2])),
-        .treeTold(id: 26, .file([1, 8], summary: [2], next: [3], scale: 1)),
+        .tree(id: 25, .counts(position: 7, scale: 0, span: 32, [TreeNode(first: 32, digest: 9)])),
+        .treeTold(id: 26, .sums([RunSum(marks: 1, locator: 2, count: 3)])),
         .epochWanted(id: 19),
         .cellsWanted(id: 30, key: key, query: [0, 0, 0]),
         .lock(

@@ -141,30 +141,9 @@ public final class MemoryStorage: StorageEngine {
         }
     }
 
-    public func buildTable(_ chunks: [PackedRecords], for family: Family) -> [UInt8] {
-        chunks.flatMap(\.bytes)
-    }
+    public func partitionIndexes() {}
 
-    public func prepareIngest(
-        table: [UInt8], within keys: (start: [UInt8], end: [UInt8])?, into family: Family
-    ) throws(StorageError) -> Ingest {
-        func isInRange(_ record: Record) -> Bool {
-            guard let keys else { return true }
-            return !record.key.lexicographicallyPrecedes(keys.start)
-                && record.key.lexicographicallyPrecedes(keys.end)
-        }
-        guard let records = try? PackedRecords(table).records, records.allSatisfy(isInRange) else {
-            throw .refused(reason: "a streamed SST file is invalid")
-        }
-        return { () throws(StorageError) in
-            var batch = WriteBatch()
-            for record in records {
-                batch.put(record.key, record.value, in: family)
-            }
-            try self.writeOrThrow(batch)
-            try self.sync()
-        }
-    }
+    public func hasCorruptTables() -> Bool { false }
 
     public func sync() throws(StorageError) {
         try withState { state throws(StorageError) in

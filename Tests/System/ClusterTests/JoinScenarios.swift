@@ -45,7 +45,7 @@ extension ClusterScenarios.JoinScenarios {
         usleep(2_200_000)
         let late = try cluster.add()
         try cluster.waitForRest()
-        #expect(try cluster[0].metric("martlet_moves_files_streamed_total") > 0)
+        #expect(try late.metric("martlet_moves_files_streamed_total") > 0)
         #expect(try cluster[0].metric("martlet_anti_entropy_bytes_repaired_total") == 0)
         late.kill()
         try late.start()

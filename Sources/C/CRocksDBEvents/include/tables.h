@@ -16,10 +16,6 @@ extern "C" {
 // Opens the table, and with `is_whole` reads all of it.
 char *martlet_table_check(const char *path, int is_whole);
 
-// Reads the whole table, and checks that it has only values, with keys from `start` up to `end`.
-char *martlet_table_check_range(const char *path, const char *start, size_t start_size,
-                                const char *end, size_t end_size);
-
 // Takes the table out of the list of those that the database in `directory` consists of. It need
 // not exist. `options` is a rocksdb_options_t.
 char *martlet_table_forget(const char *directory, void *options, uint64_t number);
@@ -29,9 +25,6 @@ typedef struct martlet_table martlet_table_t;
 
 char *martlet_table_open(const char *path, martlet_table_t **table);
 void martlet_table_close(martlet_table_t *table);
-
-// Where the blocks with its records end: filter, index and properties follow.
-uint64_t martlet_table_data_size(const martlet_table_t *table);
 
 // Hands the newest record of each key from `start` on to `visit`, in their order, until that
 // returns 0. A damaged part of the table ends it with an error.

@@ -37,7 +37,7 @@ extension DataPlane {
     }
 
     mutating func finishScan(_ token: ReadToken, _ outcome: ScanOutcome) {
-        if token.family == .trees {
+        if token.family == .trees, !ExpirySweeper.owns(token) {
             eviction.finishScan(token.number, outcome, context)
             evict()
         } else if token.family == .objects, token.number == store.accounts.counting?.token {

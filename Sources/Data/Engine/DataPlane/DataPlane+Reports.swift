@@ -62,7 +62,7 @@ extension DataPlane {
             coordination.storePrecomputed(&store, &context)
         case .indexed(let chunk): store.finishIndexing(chunk, &context)
         case .released: break
-        case .packed, .loaded: maintenance.finishBulk(result, &store, &context)
+        case .packed, .appended, .ingested: maintenance.finishBulk(result, &store, &context)
         }
     }
 

@@ -1,3 +1,4 @@
+internal import MartletAntiEntropy
 public import MartletEssentials
 public import MartletMembership
 package import MartletObjects
@@ -8,7 +9,29 @@ public import MartletRecords
 extension DataPlane {
     public var counters: ShardCounters { context.counters }
 
-    public var vnodes: Vnodes { store.vnodes }
+    /// The keys of these partitions. `KeyCount` extrapolates to those that are not counted yet.
+    public func keyCount(of partitions: [PartitionID], nowMs: UInt64) -> KeyCount {
+        var count = KeyCount(partitionsHeld: partitions.count)
+        for census in partitions.compactMap({ store.trees.whole.estimate(of: $0).census }) {
+            count.partitionsCounted += 1
+            for (index, tally) in census.tallies.enumerated() {
+                // The sweeper counts expired keys off one by one, unless all have expired.
+                let leftMs = tally.remainingMs(nowMs: nowMs)
+                count.add(
+                    KeyCount.Tally(
+                        counted: tally.keys, expired: leftMs == nil ? tally.expiring : 0,
+                        expiring: leftMs == nil ? 0 : tally.expiring,
+                        // Bounded, so that the sum over all partitions cannot overflow.
+                        leftMs: min(max(leftMs ?? 0, -(1 << 48)), 1 << 48)), at: index)
+            }
+        }
+        return count
+    }
+
+    /// How many keys of each partition have a value.
+    public var valueCounts: [Int] {
+        context.routing.partitioning.all.map { store.trees.whole.estimate(of: $0).total.values }
+    }
 
     /// The server reports foreground latencies to it; without them it allows full speed.
     public var pacer: Pacer {

@@ -25,6 +25,9 @@ extension DataPlane {
         }
         let former = context.routing
         let change = context.routing.adopt(topology, inFlight: coordination.replicaSets)
+        if context.routing.level >= .sixth, former.level < .sixth {
+            store.trees.whole.recountKeys()
+        }
         adoptBounds(topology, isReset: change.isFlush || split != nil)
         store.adoptIndexes(topology, &context)
         store.journals.adopt(topology, &context)

@@ -149,8 +149,7 @@ public struct DataPlane: Sendable {
         case .descriptionRequested(let key, let token, let timeoutMs):
             maintenance.describe(key, token: token, timeoutMs: timeoutMs, &store, &context)
         case .expiryFound(let key): maintenance.expire(key, &store, &context)
-        case .counted(let partition, let found):
-            store.recount(partition, found, &context)
+
         case .hintsFound(let accounts): store.hints.start(with: accounts, &context)
         case .treesFound(let trees): maintenance.start(with: trees, &store, &context)
         case .logsFound(let found): coordination.logs.restore(found, &context)
@@ -213,7 +212,7 @@ public struct DataPlane: Sendable {
         if context.bounds.isUsed { tickBounds() }
         if store.hasIndexes { store.advanceIndexes(&context) }
         if store.journals.isOn { store.journals.trim(&context) }
-        if let key = context.hashToSweep.take() { sweep(key) }
+        for key in exchange(&context.hashesToSweep, with: []) { sweep(key) }
         deliverNotices()
         store.hints.retryLoads(&context)
         maintenance.tick(coordination, &store, &context)

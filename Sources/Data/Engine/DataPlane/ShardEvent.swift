@@ -64,10 +64,8 @@ public enum ShardEvent: Sendable {
     /// An admin asks what the replicas hold; `token` comes back in `describe`, at most
     /// `timeoutMs` and a tick later.
     case descriptionRequested(ObjectKey, token: UInt64, timeoutMs: UInt64)
-    /// The sweeper found an expired key whose payload is still stored.
+    /// Drops the key's payload now if it has expired, without waiting for the sweeper. For tests.
     case expiryFound(ObjectKey)
-    /// A partition's key census. Nil announces a count that will include every write so far.
-    indirect case counted(PartitionID, KeyCensus?)
     /// The stored hint accounts of this shard. The first event.
     case hintsFound([HintAccountRecord])
     /// The stored Merkle trees. The second event.

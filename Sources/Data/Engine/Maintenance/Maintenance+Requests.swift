@@ -56,6 +56,11 @@ extension Maintenance {
                 partition: partition, partitioning: context.routing.partitioning, scale: Int(scale))
             antiEntropy.serve(
                 sums: nodes, span: Int(span), in: grid, requester, store.trees, &context)
+        case .antiEntropy(.counts(let scale, let span, let nodes)):
+            let grid = SegmentGrid(
+                partition: partition, partitioning: context.routing.partitioning, scale: Int(scale))
+            antiEntropy.serve(
+                counts: nodes, span: Int(span), in: grid, requester, store.trees, &context)
         case .antiEntropy(.keys(let keys)):
             guard antiEntropy.admit(requester, to: partition, context) else {
                 return requester.refuse(.overloaded, &context)
@@ -67,9 +72,8 @@ extension Maintenance {
             tombstoneGC.serve(request, of: partition, requester, inFlight, &store, &context)
         case .watermark(let ms):
             verification.serve(watermarkMs: ms, of: partition, requester, store.trees, &context)
-        case .stream(let start, let acceptsFile):
-            rebalance.serve(
-                streamFrom: start, acceptsFile: acceptsFile, requester, store.trees, &context)
+        case .stream(let start):
+            rebalance.serve(streamFrom: start, requester, store.trees, &context)
         }
     }
 
@@ -97,7 +101,8 @@ extension Maintenance {
         case .antiEntropy(.roots), .stream: return nil
         case .watermark, .purge(.latestTimestamp), .purge(.passWatermark), .purge(.hints):
             needsReplica = false
-        case .antiEntropy(.sums), .antiEntropy(.keys), .purge(.confirm), .purge(.delete):
+        case .antiEntropy(.sums), .antiEntropy(.counts), .antiEntropy(.keys), .purge(.confirm),
+            .purge(.delete):
             needsReplica = true
         }
         guard context.routing.acceptsRepair(requester.header, of: partition) else { return .epoch }

@@ -22,12 +22,14 @@ struct Maintenance: Sendable {
     var corruptionRepair = CorruptionRepair()
     var cellFetches = CellFetches()
     var expiryEvents = ExpiryEvents()
+    var expirySweeper = ExpirySweeper()
 
     /// When work that waits for the pacer may continue; .max if none does.
     @inline(__always) var wakeNs: UInt64 {
         let first = min(min(handoffReceiver.wakeNs, hintedHandoff.wakeNs), keyComparisons.wakeNs)
         let second = min(min(rebalance.wakeNs, antiEntropy.wakeNs), tombstoneGC.wakeNs)
-        return min(min(first, second), min(corruptionRepair.wakeNs, cellFetches.wakeNs))
+        let third = min(min(corruptionRepair.wakeNs, cellFetches.wakeNs), expirySweeper.wakeNs)
+        return min(min(first, second), third)
     }
 
     private mutating func broadcast(
@@ -45,6 +47,7 @@ struct Maintenance: Sendable {
         corruptionRepair.handle(event, &store, &context)
         cellFetches.handle(event, &store, &context)
         expiryEvents.handle(event, &store, &context)
+        expirySweeper.handle(event, &store, &context)
         droppedValues.handle(event, &store, &context)
     }
 
@@ -63,6 +66,7 @@ struct Maintenance: Sendable {
         case .rescue: corruptionRepair.handle(event, &store, &context)
         case .cells: cellFetches.handle(event, &store, &context)
         case .expiry: expiryEvents.handle(event, &store, &context)
+        case .sweep: expirySweeper.handle(event, &store, &context)
         case .droppedValue: droppedValues.handle(event, &store, &context)
         case nil:
             // The holder of hints awaits responses, and their receiver awaits loads.
@@ -188,6 +192,7 @@ struct Maintenance: Sendable {
         droppedValues.tick((), &store, &context)
         corruptionRepair.tick((), &store, &context)
         expiryEvents.retry(inFlight, &store, &context)
+        expirySweeper.tick((), &store, &context)
     }
 
     mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {

@@ -82,6 +82,9 @@ struct LoadQueue: Sendable {
 
     func isAwaited(_ load: UInt64) -> Bool { loads[load] != nil }
 
+    /// Of the keys that are being loaded, in no order.
+    var positions: [Position] { numbers.keys.map(\.position) }
+
     func waiters(of load: UInt64) -> [LoadWaiter] { loads[load]?.waiters ?? [] }
 
     func key(of load: UInt64) -> ObjectKey? { loads[load]?.key }

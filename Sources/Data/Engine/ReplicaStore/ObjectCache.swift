@@ -395,6 +395,8 @@ struct CacheEntry {
     /// The lifetime in the partition's key count. The object's may change several times before it
     /// is stored.
     var counted = Lifetime.over
+    /// The time of its entry in the expiry index; .max for none.
+    var dueMs = UInt64.max
     /// Requests in flight that hold the entry's handle.
     var pins: Int32 = 0
     /// The object before its first change since `retainSnapshot`.
@@ -428,10 +430,12 @@ struct CacheEntry {
         self.object = object
     }
 
-    /// Updates `counted` and returns its old and new values.
-    mutating func noteLifetime() -> (before: Lifetime, after: Lifetime) {
-        let before = exchange(&counted, with: object.lifetime)
-        return (before, counted)
+    /// Takes the object's lifetime for the stored one. Returns the former `counted` and `dueMs`.
+    mutating func noteLifetime() -> (Lifetime, dueMs: UInt64) {
+        let before = (counted, dueMs)
+        counted = object.lifetime
+        dueMs = ExpiryEntry.dueMs(of: object, key, counted)
+        return before
     }
 
     /// Clears the object, whose record `batch` deletes. Returns its digest and `node`'s latest

@@ -40,6 +40,9 @@ struct RecentChanges: Sendable {
         if isOn { batches[Self.index(of: position)] = batch }
     }
 
+    /// Keys change past the store.
+    mutating func noteAll(batch: UInt64) { batches = batches.map { _ in batch } }
+
     /// - Parameter batch: in which the key was last changed or loaded.
     func contains(_ position: Position, batch: UInt64, sinceNs: UInt64) -> Bool {
         let first = readings.last { $0.ns <= sinceNs }?.batch ?? 1

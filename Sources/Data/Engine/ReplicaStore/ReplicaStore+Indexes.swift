@@ -70,7 +70,7 @@ extension ReplicaStore {
             allowance: allowance, nowNs: nowNs,
             state: { partition in
                 let transfer = context.routing.transfer(of: partition)
-                guard context.routing.holds(partition),
+                guard context.routing.holds(partition), !trees.whole.isSealed(partition),
                     transfer?.stage != .seeding || transfer?.newcomer != context.routing.node
                 else { return .notHeld }
                 return trees.whole[partition]?.total.count == 0 ? .empty : .stored

@@ -20,13 +20,18 @@ extension ReplicaStore {
     ) -> UInt64? {
         guard hasRoomToWait(&context), !context.routing.isStreaming(key) else { return nil }
         let (load, isNew) = loads.append(waiter, for: key)
-        if isNew {
-            var names = InlineFirst<[UInt8]>()
-            names.append(RecordKey.head(of: key))
-            context.effects.append(
-                .read(names, ReadToken(.objects, load), for: source, after: .none))
+        if isNew, !ingestions.holdsBack(load, at: key.position) {
+            read(key, as: load, for: source, &context)
         }
         return load
+    }
+
+    func read(
+        _ key: ObjectKey, as load: UInt64, for source: RequestSource?, _ context: inout ShardContext
+    ) {
+        var names = InlineFirst<[UInt8]>()
+        names.append(RecordKey.head(of: key))
+        context.effects.append(.read(names, ReadToken(.objects, load), for: source, after: .none))
     }
 
     /// Queues a waiter for the key's fallback copy, within the same bounds. For a new load the
@@ -129,7 +134,7 @@ extension ReplicaStore {
         if context.routing.flushStamp > .zero {
             object.dropEntries(upTo: context.routing.flushStamp)
         }
-        overtakeReadsAhead(at: key.position)
+        noteCaching(at: key.position)
         let handle = cache.insert(key, object, spill: spill, writtenBatch: evictableBatch(&context))
         // What was read may be written and not yet durable.
         let written = context.batches.written

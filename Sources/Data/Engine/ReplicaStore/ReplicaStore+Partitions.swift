@@ -111,6 +111,7 @@ extension ReplicaStore {
         trees.start(with: found, &context)
         mayHoldUnownedPartitions = true
         startIndexes(&context)
+        startExpiryIndex(context)
     }
 
     /// Drops partitions that the last run stopped before dropping. Call it only once a majority has

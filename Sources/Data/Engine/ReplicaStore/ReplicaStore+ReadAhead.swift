@@ -37,6 +37,7 @@ extension ReplicaStore {
         var keys: [ObjectKey] = []
         for key in wanted where keys.last.map({ $0.position < key.position }) ?? true {
             guard peek(key) == nil, !context.routing.isStreaming(key),
+                !ingestions.isFenced(key.position),
                 context.routing.allReplicas(of: key).isStoredHere
             else { continue }
             keys.append(key)
@@ -55,7 +56,8 @@ extension ReplicaStore {
     func isReadingAhead(_ load: UInt64) -> Bool { readsAhead.contains { $0.load == load } }
 
     /// Must be called for each key that enters the cache.
-    mutating func overtakeReadsAhead(at position: Position) {
+    mutating func noteCaching(at position: Position) {
+        ingestions.noteCached(at: position)
         for index in readsAhead.indices { readsAhead[index].noteCached(at: position) }
     }
 

@@ -35,6 +35,8 @@ struct ReplicaStore: Sendable {
     var staleEntries = StaleEntries()
     var lastSweptTick: UInt64 = 0
     var expiryTimers = ExpiryTimers()
+    var expiryIndex: ExpiryIndex
+    var ingestions = Ingestions()
     var expiries = RecentExpiries()
     var accounts = BoundAccounts()
     var indexer: (any ShardIndexer)?
@@ -50,7 +52,7 @@ struct ReplicaStore: Sendable {
     /// The keys that have a `StagedObject`, and whether it is undisturbed.
     var stagedKeys = KeyTable<(isUndisturbed: Bool, isProposed: Bool)>()
     var recentChanges = RecentChanges()
-    private(set) var vnodes = Vnodes()
+    var vnodes = Vnodes()
     private(set) var siblings = SiblingArrivals()
     private var highWaterMark: TimestampHighWaterMark
     /// Whether startup found partitions that may have moved to other nodes.
@@ -64,6 +66,7 @@ struct ReplicaStore: Sendable {
             PageCache($0, sizeMax: settings.cacheBytesMax / 2, limits: settings.pageLimits)
         }
         trees = Forest(partitioning, loop: settings.shard, loops: settings.shards)
+        expiryIndex = ExpiryIndex(partitioning)
     }
 
     // MARK: Finding
@@ -262,30 +265,26 @@ struct ReplicaStore: Sendable {
             return record
         }
         cache.resize(handle, writtenBatch: evictableBatch(&context))
-        var (before, after) = cache.look(handle) { $0.noteLifetime() }
-        if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
-        if hasIndexes { updateIndexes(handle, isMerge: given != nil, &context) }
-        if injected(.countsMissMerges), given != nil { after = before }
-        if context.feed.isOn, after != before || withObject(handle, { $0.hasFieldTTLs }) {
-            setExpiryTimer(of: handle, &context)
-        }
-        if after != before {
-            // The first change after an expiry counts it.
-            if case .until(let deadlineMs) = before, deadlineMs <= context.ttlClockMs {
-                context.counters.expirations += 1
-            }
-            vnodes.note(
-                cache[handle].key, context.routing.partitioning, from: before, to: after,
-                nowMs: context.now.wallMs, trees.whole)
-        }
         let (name, position, old, new) = cache.look(handle) { cached in
             let digest = Self.digest(of: cached.object, at: cached.key.position)
             defer { cached.digest = digest }
             return (RecordKey.head(of: cached.key), cached.key.position, cached.digest, digest)
         }
+        let isMerge = given != nil
+        let before = noteLifetime(
+            of: handle, named: name, size: record.count, isMerge: isMerge, &context)
+        if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
+        if hasIndexes { updateIndexes(handle, isMerge: isMerge, &context) }
+        let isNewLifetime = cache[handle].counted != before
+        if context.feed.isOn, isNewLifetime || withObject(handle, { $0.hasFieldTTLs }) {
+            setExpiryTimer(of: handle, &context)
+        }
+        // The first change after an expiry counts it.
+        if isNewLifetime, before.endMs ?? .max <= context.ttlClockMs {
+            context.counters.expirations += 1
+        }
         recentChanges.note(position, batch: batch)
         var counted = new
-        let isMerge = given != nil
         if injected(.treesMissMerges), isMerge { counted = old }
         if injected(.treesCountTwice), isMerge { trees.note(position, name, from: old, to: new) }
         trees.note(position, name, from: old, to: counted)
@@ -472,7 +471,7 @@ struct ReplicaStore: Sendable {
         guard !object.isCorrupt else { return nil }
         context.counters.recordsRepaired += 1
         invariant(peek(key) == nil, "a key was loaded while it was being repaired")
-        overtakeReadsAhead(at: key.position)
+        noteCaching(at: key.position)
         let handle = cache.insert(key, object, writtenBatch: context.batches.written)
         pin(handle)
         invalidateTrees(at: key.position)
@@ -544,13 +543,10 @@ struct ReplicaStore: Sendable {
         let name = RecordKey.head(of: key)
         var digest = held
         if injected(.treesOutlivePurge) { digest = .none }
+        let before = noteLifetime(of: handle, named: name, size: 0, isMerge: false, &context)
         trees.note(key.position, name, from: digest, to: .none)
-        let (before, after) = cache.look(handle) { $0.noteLifetime() }
         if !context.bounds.isEmpty { noteBoundedStore(handle, before: before, &context) }
         if hasIndexes { updateIndexes(handle, isMerge: false, &context) }
-        vnodes.note(
-            key, context.routing.partitioning, from: before, to: after,
-            nowMs: context.now.wallMs, trees.whole)
         cache.resize(handle, writtenBatch: evictableBatch(&context))
         context.write(.delete(.objects, key: name))
         return actor
@@ -655,12 +651,6 @@ struct ReplicaStore: Sendable {
         store(handle: handle, &context)
     }
 
-    mutating func recount(
-        _ partition: PartitionID, _ found: KeyCensus?, _ context: inout ShardContext
-    ) {
-        vnodes.recount(partition, context.routing.partitioning, found, nowMs: context.now.wallMs)
-    }
-
     /// Resets the in-memory state when the open batch deletes all of the shard's data.
     mutating func dropAll(_ context: inout ShardContext) {
         dropCopies(&context) { _ in true }
@@ -668,6 +658,7 @@ struct ReplicaStore: Sendable {
         emptyCache()
         emptyTrees()
         vnodes.dropAll(context.routing.partitioning, batch: context.batches.open)
+        noteDeletion(of: context.routing.partitioning.all.filter(context.isOfThisShard), &context)
     }
 
     private mutating func emptyCache() {
@@ -688,7 +679,14 @@ struct ReplicaStore: Sendable {
             trees.each { $0.drop(partition) }
             vnodes.drop(partition, context.routing.partitioning, batch: context.batches.open)
         }
+        noteDeletion(of: partitions, &context)
         context.batches.noteStore()
+    }
+
+    private mutating func noteDeletion(of partitions: [PartitionID], _ context: inout ShardContext)
+    {
+        trimExpiryIndex(partitions, &context)
+        undoIngestions(into: partitions, context.routing.partitioning)
     }
 
     mutating func split(_ split: Split, _ context: inout ShardContext) {
@@ -714,16 +712,19 @@ struct ReplicaStore: Sendable {
     mutating func finishBatch(
         adding add: (WriteBatch.Change) -> Void, _ context: inout ShardContext
     ) {
-        logTrees(adding: add, batch: context.batches.open)
+        logTrees(adding: add, context)
         if journals.hasWrites { journals.finishBatch(adding: add, context) }
         if context.clock.isSound { highWaterMark.settle(context.clock, context.now) }
         let latestMs = context.clock.latestStamp(context.now).wallMs
         if let change = highWaterMark.change(covering: latestMs, context.settings) { add(change) }
     }
 
-    private mutating func logTrees(adding add: (WriteBatch.Change) -> Void, batch: UInt64) {
-        if injected(.treesComeLate), batch % 2 == 0 { return }
-        trees.each { $0.close(into: add) }
+    private mutating func logTrees(
+        adding add: (WriteBatch.Change) -> Void, _ context: borrowing ShardContext
+    ) {
+        if injected(.treesComeLate), context.batches.open % 2 == 0 { return }
+        let format = TreeLog.Format(context.routing.level)
+        trees.each { $0.close(format, into: add) }
     }
 
     /// No timestamp that this shard has issued or accepted is later, nor is the last flush.

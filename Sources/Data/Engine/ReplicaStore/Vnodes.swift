@@ -1,7 +1,6 @@
 internal import MartletEssentials
 internal import MartletObjects
-public import MartletPlacement
-internal import MartletRecords
+internal import MartletPlacement
 
 /// What a shard keeps of one partition that this node holds.
 private struct Vnode: Sendable {
@@ -14,7 +13,7 @@ private struct Vnode: Sendable {
     var stage = Stage.serving
     /// Loads up to this token may have read dropped records.
     var staleLoads: UInt64 = 0
-    var keys = VnodeKeys(isEmpty: false)
+
     /// Nil unless the partition was without values at some time in this run.
     var lifetime: LifetimeBound?
 
@@ -23,12 +22,12 @@ private struct Vnode: Sendable {
     /// A vnode that this batch empties.
     init(droppedIn batch: UInt64) {
         stage = .dropping(batch: batch)
-        keys = VnodeKeys(isEmpty: true)
+
     }
 }
 
-/// The state and key counts of a shard's vnodes, for DBSIZE and INFO.
-public struct Vnodes: Sendable {
+/// The state of a shard's vnodes.
+struct Vnodes: Sendable {
     /// By partition; allocated on first use.
     private var vnodes: [Vnode] = []
     private var areDropping = false
@@ -68,48 +67,15 @@ public struct Vnodes: Sendable {
         return vnode.stage != .serving || load <= vnode.staleLoads
     }
 
-    /// Parts share their partition's keys evenly, until they are counted.
     mutating func split(_ split: Split) {
-        let count = split.partCount
         vnodes = vnodes.flatMap { vnode in
-            (0..<count).map { place in
-                var part = vnode
-                (part.keys, part.lifetime) = (vnode.keys.share(place, of: count), nil)
-                return part
-            }
+            var part = vnode
+            part.lifetime = nil
+            return repeatElement(part, count: split.partCount)
         }
     }
 
-    // MARK: Keys
-
-    private func keys(of partition: PartitionID) -> VnodeKeys {
-        partition.index < vnodes.count ? vnodes[partition.index].keys : VnodeKeys(isEmpty: false)
-    }
-
-    /// The change in each partition's key count; empty if nothing has changed.
-    public var changes: [Int] { vnodes.map(\.keys.change) }
-
-    /// Whether it is known how many keys the partition has.
-    public func hasCounted(_ partition: PartitionID) -> Bool {
-        keys(of: partition).isCounted && !keys(of: partition).isGuessed
-    }
-
-    /// Whether the count has changed during a scan, which may or may not have seen that.
-    public func hasChangedDuringCount(_ partition: PartitionID) -> Bool {
-        keys(of: partition).hasChangedDuringCount
-    }
-
-    /// The keys of these partitions. `KeyCount` extrapolates to those not yet counted.
-    public func count(_ partitions: [PartitionID], nowMs: UInt64) -> KeyCount {
-        var count = KeyCount(partitionsHeld: partitions.count)
-        for partition in partitions { keys(of: partition).add(to: &count, nowMs: nowMs) }
-        return count
-    }
-
-    /// False only if the partition has no value in the database.
-    func mayHaveKeys(in partition: PartitionID, of database: Database) -> Bool {
-        keys(of: partition).mayHaveKeys(in: database)
-    }
+    // MARK: Lifetimes
 
     /// True only if every value of the partition has expired.
     func hasExpired(_ partition: PartitionID, nowMs: UInt64) -> Bool {
@@ -124,24 +90,19 @@ public struct Vnodes: Sendable {
 
     /// - Parameter trees: as they were before this change.
     mutating func note(
-        _ key: ObjectKey, _ partitioning: Partitioning, from old: Lifetime, to new: Lifetime,
-        nowMs: UInt64, _ trees: borrowing Trees
+        at position: Position, _ partitioning: Partitioning, from old: Lifetime, to new: Lifetime,
+        _ trees: borrowing Trees
     ) {
         open(partitioning)
-        let partition = partitioning.partition(of: key.position)
+        let partition = partitioning.partition(of: position)
         if old == .over, trees.hasNoValues(in: partition) {
             vnodes[partition.index].lifetime = LifetimeBound()
         }
         vnodes[partition.index].lifetime?.note(from: old, to: new)
-        vnodes[partition.index].keys.note(from: old, to: new, in: key.database, nowMs: nowMs)
     }
 
-    /// - Parameter found: see `ShardEvent.counted`.
-    mutating func recount(
-        _ partition: PartitionID, _ partitioning: Partitioning, _ found: KeyCensus?, nowMs: UInt64
-    ) {
-        open(partitioning)
-        guard let found else { return vnodes[partition.index].keys.beginCount(nowMs: nowMs) }
-        vnodes[partition.index].keys.finishCount(found, nowMs: nowMs)
+    /// The partition gets values past the store.
+    mutating func forgetLifetime(of partition: PartitionID) {
+        if partition.index < vnodes.count { vnodes[partition.index].lifetime = nil }
     }
 }

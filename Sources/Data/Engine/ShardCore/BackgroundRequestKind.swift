@@ -26,6 +26,8 @@ enum BackgroundRequestKind: UInt32, Sendable {
     case expiry = 0xFFFF_FFF6
     /// Fetching a value that this replica has expired too early.
     case droppedValue = 0xFFFF_FFF5
+    /// Loading a key that the expiry index names. It never leaves the node.
+    case sweep = 0xFFFF_FFF4
 
     /// Nil if `id` is not a background request's.
     init?(of id: UInt64) { self.init(rawValue: UInt32(truncatingIfNeeded: id)) }

@@ -21,11 +21,16 @@ public struct Pacer: Sendable {
         public var rateMax: Int
         /// The rate guaranteed under load.
         public var rateMin: Int
-        /// Replaces `rateMax` for the streams of an idle shard, which run off the loop.
+        /// The same two for streams, which run off the loop and restore redundancy.
         public var streamRateMax: Int
+        public var streamRateMin: Int
 
-        public init(rateMax: Int = 64 << 20, rateMin: Int = 1 << 20, streamRateMax: Int? = nil) {
+        public init(
+            rateMax: Int = 64 << 20, rateMin: Int = 1 << 20, streamRateMax: Int? = nil,
+            streamRateMin: Int? = nil
+        ) {
             self.streamRateMax = streamRateMax ?? rateMax
+            self.streamRateMin = streamRateMin ?? rateMin
             self.rateMax = rateMax
             self.rateMin = rateMin
         }
@@ -59,6 +64,8 @@ public struct Pacer: Sendable {
     /// late on a busy machine.
     private static let arrearsPerSecond = 50
     private static let leaseNs: UInt64 = 1_000_000_000
+    /// How much unused time streams make up for: about a chunk's way through both nodes.
+    private static let streamArrearsNs: UInt64 = 100_000_000
 
     public var settings: Settings
     private var level = Self.levelStart
@@ -87,6 +94,8 @@ public struct Pacer: Sendable {
     private(set) var isIdle = false
     /// Until then another thread may be working at `rate`.
     private var leasedUntilNs: UInt64 = 0
+    /// When all that was streamed is paid for.
+    private(set) var streamDueNs: UInt64 = 0
 
     public init(_ settings: Settings = Settings()) { self.settings = settings }
 
@@ -248,23 +257,22 @@ public struct Pacer: Sendable {
         spentInInterval += bytes
     }
 
-    /// Charges for records streamed off the loop. They delay no pass, so an idle shard streams at
-    /// full speed at once.
-    mutating func noteStreamed(bytes: Int, records: Int) {
-        let cost = isIdle ? bytes : bytes + records * Self.bulkRecordCost
-        spend(cost * rate / max(1, streamRate))
+    /// Streams have a budget of their own, beside that of `grant`.
+    mutating func noteStreamed(bytes: Int, nowNs: UInt64) {
+        streamDueNs = max(streamDueNs, nowNs - min(nowNs, Self.streamArrearsNs))
+        streamDueNs += UInt64(bytes) * 1_000_000_000 / UInt64(max(1, streamRate))
+        spentInInterval += bytes
     }
 
-    private var streamRate: Int { isIdle ? settings.streamRateMax : rate }
+    /// Streams delay no pass, so an idle shard runs them at full speed at once.
+    var streamRate: Int { isIdle ? settings.streamRateMax : max(rate, settings.streamRateMin) }
 
-    /// The size of a streamed chunk: about 30 ms of the rate.
+    /// The size of a streamed chunk: about 30 ms of the rate, or 5 ms beside clients.
     var chunkBytes: Int {
-        min(max(streamRate / (isIdle ? 32 : 64), 4 << 10), 512 << 10)
+        isIdle
+            ? min(max(streamRate / 32, 4 << 10), 1 << 20)
+            : min(max(streamRate / 200, 4 << 10), 256 << 10)
     }
-
-    /// Whether a chunk may be an SST file of this size: on an idle shard, if the rate allows eight
-    /// a second.
-    func allowsFile(of bytes: Int) -> Bool { isIdle && bytes <= settings.streamRateMax / 8 }
 
     /// Stretches a pause of unmetered work according to the level, at most sixteenfold.
     public func lengthened(pauseMs: UInt64) -> UInt64 {

@@ -1,3 +1,4 @@
+internal import MartletAntiEntropy
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
@@ -40,8 +41,9 @@ struct ShardContext: Sendable {
     /// See `noteRead`.
     var readsBeforeExpiry = ExpiryTimers()
     var bounds = ShardBounds()
-    /// A hash in which a read has met many expired fields. The next tick removes them.
-    var hashToSweep: ObjectKey?
+    /// Hashes whose expired fields the next tick removes.
+    var hashesToSweep: [ObjectKey] = []
+    static let hashesToSweepMax = 32
     /// See `CutState`.
     var preparedWrites: [NodeNumber: Int] = [:]
     var logSkips: [NodeNumber: Int] = [:]
@@ -184,6 +186,26 @@ struct ShardContext: Sendable {
     mutating func mayWorkInBackground(orWakeAt wakeNs: inout UInt64) -> Bool {
         if pacer.grant(nowNs: now.monotonicNs) > 0 { return true }
         wakeNs = min(wakeNs, pacer.nextGrantNs(nowNs: now.monotonicNs))
+        return false
+    }
+
+    /// Nothing is streamed in or dropped before a majority has confirmed the topology: a corrupt
+    /// disk may have brought back an older one.
+    var mayStoreStreams: Bool {
+        confirmation.isConfirmed && routing.unverified.topologyState == .current
+    }
+
+    /// Nil where the feature level has no step that fetches sums.
+    func exchangeThresholds(mayStream: Bool) -> Exchange.Thresholds? {
+        var thresholds = settings.exchangeThresholds
+        if !mayStream { thresholds.streamKeys = nil }
+        return routing.level >= .sixth ? thresholds : nil
+    }
+
+    /// Like `mayWorkInBackground`, for a chunk of a stream.
+    func mayStream(orWakeAt wakeNs: inout UInt64) -> Bool {
+        if pacer.streamDueNs <= now.monotonicNs { return true }
+        wakeNs = min(wakeNs, max(pacer.streamDueNs, now.monotonicNs + 1_000_000))
         return false
     }
 

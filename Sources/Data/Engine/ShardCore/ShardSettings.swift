@@ -1,3 +1,4 @@
+package import MartletAntiEntropy
 public import MartletEssentials
 public import MartletObjects
 public import MartletPlacement
@@ -71,15 +72,25 @@ public struct ShardSettings: Sendable {
     public var antiEntropyPeriodNs: UInt64 = 300_000_000_000
     /// All records are read and checked against the trees once per period.
     public var scrubPeriodNs: UInt64 = 14 * 86_400_000_000_000
-    /// The finest tree scale that memory allows, and the mean keys per leaf that trigger
-    /// refinement.
-    public var treeScaleMax = 0
+
+    /// The node's SST files at its start.
+    public var storedBytes = 0
+    /// The memory for Merkle trees, and the mean keys per leaf that trigger refinement.
+    public var treeBytesMax = 0
     package var leafKeysMax = 32
     /// Records per scan of a recount.
     package var countedMax = 256
-    /// The approximate size of an ingested SST file; 0 moves partitions by anti-entropy alone.
-    /// Under the allocator's `mmap` threshold, so that buffers are reused without page faults.
-    package var streamBytes = 3 << 20
+    package var exchangeThresholds = Exchange.Thresholds()
+    /// A verified replica asks for a stream only if it lacks so many times `streamKeys`.
+    package var verifiedStreamFactor = 16
+    /// The streamed bytes that a worker gets at once; 0 leaves everything to anti-entropy.
+    package var streamBytes = 1 << 20
+    /// The size at which an SST file of streamed records is ingested.
+    package var streamFileBytes = 48 << 20
+    /// How long an expired value is kept for a renewal that is on its way, and the longest wait
+    /// before a key that could not be expired is tried again.
+    package var expiryGraceMs: UInt64 = 50
+    package var expiryRetryMsMax: UInt64 = 3_600_000
     /// The minimum tombstone age. It must exceed the lifetime of any request or message.
     public var purgeRestNs: UInt64 = 60_000_000_000
     /// Whether commands wait for the members' epochs after a start or a stall.

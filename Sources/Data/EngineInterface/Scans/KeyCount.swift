@@ -11,7 +11,7 @@ public struct KeyCount: Sendable, Equatable {
         public package(set) var expired: Int
         public package(set) var expiring: Int
         public package(set) var leftMs: Int
-        /// The change since each partition's count, or since startup if it has none.
+        /// From a node of an earlier release: the change since each partition's count.
         public package(set) var change: Int
 
         package init(

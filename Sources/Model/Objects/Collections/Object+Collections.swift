@@ -99,6 +99,15 @@ extension Object {
         collections?.table(.hash)?.expiredCount(nowMs: nowMs) ?? 0
     }
 
+    /// When the first field of a hash expires or has expired. An outline does not tell.
+    public var firstFieldExpiryMs: UInt64? {
+        guard hasFieldTTLs, let table = shownTable, table.type == .hash else { return nil }
+        return table.nextExpiryMs(after: 0)
+    }
+
+    /// Whether it is the outline of a hash.
+    public var mayHideFieldTTLs: Bool { collections?.table(.hash)?.outline != nil }
+
     /// When the key or one of its fields expires next; nil for never.
     public func nextExpiryMs(after nowMs: UInt64) -> UInt64? {
         guard isLive(nowMs: nowMs) else { return nil }

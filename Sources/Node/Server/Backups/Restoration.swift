@@ -163,6 +163,7 @@ final class Restoration {
             { _, _ throws(StorageError) in try noteProgress(percent: 0) }, tolerate: tolerate)
         let storage = try RocksDBStorage(options)
         defer { storage.close() }
+        if configuration.foundingLevel >= .sixth { storage.partitionIndexes() }
         if configuration.restoresKeys { try copyKeys(from: reader, to: storage) }
         for database in reader.databases {
             do throws(StorageError) { try copyScripts(from: database, to: storage) } catch {

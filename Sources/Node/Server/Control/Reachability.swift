@@ -137,7 +137,7 @@ final class Reachability: Sendable {
         }
     }
 
-    /// A walk over all records that began at `startNs` has found them whole.
+    /// All corruption that was met before `startNs` is gone.
     func noteWhole(since startNs: UInt64) {
         state.withLock { state in
             if let damageNs = state.damageNs, damageNs < startNs { state.damageNs = nil }

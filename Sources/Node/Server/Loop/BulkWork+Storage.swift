@@ -6,24 +6,22 @@ internal import MartletStorage
 
 extension BulkWork {
     /// Blocks. `done` is called once, on any thread.
-    func carryOut(_ services: NodeServices, done: @escaping @Sendable (BulkResult) -> Void) {
+    ///
+    /// - Parameter file: of the stream that the work belongs to.
+    func carryOut(
+        file: TableDraft?, _ services: NodeServices, done: @escaping @Sendable (BulkResult) -> Void
+    ) {
         let storage = services.storage
-        var cpu = CPUYield()
-        func step() { cpu.step() }
         do throws(StorageError) {
-            switch self {
-            case .pack(var packing):
+            switch (self, file) {
+            case (.pack(var packing), _):
                 let (start, end, limits) = (packing.start, packing.end, packing.limits)
                 let ending = try storage.scan(.objects, from: start, to: end, limits: limits) {
                     packing.add(key: $0, value: $1)
                 }
                 let next: [UInt8]? = if case .more(let next) = ending { next } else { nil }
-                let result = try packing.result(next: next, step: step) {
-                    records throws(StorageError) in
-                    try storage.buildTable([records], for: .objects)
-                }
-                done(result)
-            case .assemble(var assembling):
+                done(packing.result(next: next))
+            case (.assemble(var assembling), _):
                 do throws(StorageError) {
                     try assembling.read(from: storage)
                     done(assembling.result(isRead: true))
@@ -31,40 +29,62 @@ extension BulkWork {
                     services.noteDamage("a record cannot be read", error)
                     done(assembling.result(isRead: false))
                 }
-            case .readPages(let work, _): done(work())
-            case .index(let work): done(.indexed(work()))
-            case .load(var loading):
-                let ingest = try storage.prepareIngest(loading.sift(step: step), into: .objects)
-                submit(ingest, loading.result, services, done: done)
-            case .loadFile(let loading):
-                let ingest = try storage.prepareIngest(
-                    table: loading.file, within: (loading.start, loading.end), into: .objects)
-                submit(ingest, loading.result, services, done: done)
+            case (.readPages(let work, _), _): done(work())
+            case (.index(let work), _): done(.indexed(work()))
+            case (.append(var appending), let file?):
+                var (cpu, size) = (CPUYield(), 0)
+                let (chunks, index) = appending.sift { cpu.step() }
+                for chunk in chunks { size = try file.append(chunk) }
+                let isFinished = size >= appending.fileBytes
+                if isFinished { try file.finish() }
+                write(index, then: appending.result(isFinished: isFinished), services, done: done)
+            case (.ingest(var ingesting), let file?):
+                let (start, end) = (ingesting.start, ingesting.end)
+                _ = try storage.scan(.objects, from: start, to: end, limits: .unlimited) { key, _ in
+                    ingesting.exclude(key)
+                    return true
+                }
+                if ingesting.keepsAll {
+                    try file.ingest()
+                } else {
+                    try file.ingest { ingesting.keeps($0, $1) }
+                }
+                done(ingesting.result)
+            // The file goes with its last reference.
+            case (.discard, _): done(.released)
+            case (.append, nil), (.ingest, nil): fatalError("a stream has no file")
             }
         } catch {
-            Self.tell(error, services)
+            Self.report(error, services)
             done(failure)
         }
     }
 
-    private func submit(
-        _ ingest: @escaping Ingest, _ result: BulkResult, _ services: NodeServices,
+    /// The loops' writes wait behind these, so they are small, and not left to a thread that gives
+    /// way to others.
+    private func write(
+        _ changes: [WriteBatch.Change], then result: BulkResult, _ services: NodeServices,
         done: @escaping @Sendable (BulkResult) -> Void
     ) {
-        let failure = failure
-        let finish: @Sendable () -> Void = {
+        guard !changes.isEmpty else { return done(result) }
+        let (failure, batchCount) = (failure, 256)
+        let work: @Sendable () -> Void = {
             do throws(StorageError) {
-                try ingest()
+                for first in stride(from: 0, to: changes.count, by: batchCount) {
+                    var batch = WriteBatch()
+                    for change in changes[first...].prefix(batchCount) { batch.append(change) }
+                    try services.storage.writeOrThrow(batch)
+                }
                 done(result)
             } catch {
-                Self.tell(error, services)
+                Self.report(error, services)
                 done(failure)
             }
         }
-        if !services.ingestWorker.submit(finish) { finish() }
+        if !services.workers.submit(work) { work() }
     }
 
-    private static func tell(_ error: StorageError, _ services: NodeServices) {
+    private static func report(_ error: StorageError, _ services: NodeServices) {
         if error.isDamage {
             services.noteDamage("cannot read records of a partition that is being streamed", error)
         } else {

@@ -71,25 +71,35 @@ extension Shard {
     func submit(_ work: BulkWork) {
         let services = services
         let mailbox = services.mailboxes[index]
+        var (workers, file) = (services.backgroundWorkers, TableDraft?.none)
+        switch work {
         // Clients wait for a collection's cells.
-        let workers =
-            switch work {
-            case .assemble, .readPages: services.workers
-            case .pack, .load, .loadFile, .index: services.backgroundWorkers
-            }
-        let isAccepted = workers.submit {
-            work.carryOut(services) { result in
+        case .assemble, .readPages: workers = services.workers
+        case .pack, .index: break
+        case .append(let appending):
+            file = streamFiles[appending.stream] ?? TableDraft(for: services.database)
+            streamFiles[appending.stream] = file
+        case .ingest(let ingesting):
+            (workers, file) = (
+                services.ingestWorker, streamFiles.removeValue(forKey: ingesting.stream)
+            )
+        case .discard(let stream): file = streamFiles.removeValue(forKey: stream)
+        }
+        let isAccepted = workers.submit { [file] in
+            work.carryOut(file: file, services) { result in
                 mailbox.send(.call { $0.shard?.applyInBackground(.bulkDone(result)) })
             }
         }
         if !isAccepted { apply(.bulkDone(work.failure)) }
     }
 
-    /// Nobody waits for a scan: it gives way to all reads.
+    /// Nobody waits for a scan, so it gives way to all reads. But expiry and eviction have to keep
+    /// up with the writes, and read little.
     func scan(from start: [UInt8], to end: [UInt8], _ limits: ScanLimits, _ token: ReadToken) {
         let services = services
         let mailbox = services.mailboxes[index]
-        let isAccepted = services.backgroundWorkers.submit {
+        let workers = token.family == .trees ? services.workers : services.backgroundWorkers
+        let isAccepted = workers.submit {
             let found = RecordReading.scan(
                 token.family, from: start, to: end, limits, services)
             mailbox.send(.scanned(token, found))

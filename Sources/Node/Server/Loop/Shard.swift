@@ -68,6 +68,8 @@ final class Shard {
 
     var loads = LoadTurns()
     var memoryOdds = MemoryOdds()
+    /// The SST files that streams are writing, by stream.
+    var streamFiles: [UInt64: TableDraft] = [:]
 
     var mail: OutgoingMail
     private var intake = Intake()
@@ -145,7 +147,8 @@ final class Shard {
         dataPlane.pacer.settings = Pacer.Settings(
             rateMax: configuration.backgroundRateMax / services.shardCount,
             rateMin: configuration.backgroundRateMin / services.shardCount,
-            streamRateMax: configuration.idleStreamRate / services.shardCount)
+            streamRateMax: configuration.idleStreamRate / services.shardCount,
+            streamRateMin: configuration.busyStreamRate / services.shardCount)
         peers.queueBytesMax = configuration.peerQueueBytesMax / services.shardCount
         peers.wan.configure(configuration, sharing: services.wanSchedule)
         apply(
@@ -332,7 +335,7 @@ final class Shard {
                 if index == 0, liveness != .suspect { clients.invalidateEverything() }
             case .peerLinkClosed(let node): control?.detector.apply(.linkClosed(node))
             case .peerTimedOut(let node): control?.detector.apply(.peerTimedOut(node))
-            case .expiryFound(let key): apply(.expiryFound(key))
+
             case .control(let node, let bytes): _ = peers.send(.control(bytes), to: node)
             case .controlReceived(let bytes, let node, let link):
                 control?.receive(bytes, from: node, link: link)

@@ -33,7 +33,6 @@ enum ShardMessage: Sendable {
     /// connection to it broke.
     case peerTimedOut(NodeNumber)
     case peerLinkClosed(NodeNumber)
-    case expiryFound(ObjectKey)
     /// A control message to be sent on this loop's connection to a node.
     case control(NodeNumber, [UInt8])
     /// A control message, for the loop that has the control plane; nil: from a node that joins.

@@ -25,7 +25,7 @@ extension Node {
                 "version": .text(Release.version), "data_dir": .text(configuration.dataDirectory),
                 "n": .integer(configuration.n), "r": shown("r"), "w": shown("w"),
                 "wal_sync": shown("wal-sync"),
-                "memory": shown("memory"), "zone": .text(configuration.zone),
+                "memory": .text(configuration.shownMemory), "zone": .text(configuration.zone),
                 "region": .text(configuration.region),
                 "shards": .integer(configuration.shardCount(cores: cores)),
                 "cpus": .integer(cores), "commit": .text(Build.commit),
@@ -299,7 +299,7 @@ extension Node {
 }
 
 extension Configuration {
-    fileprivate var foundingLevel: FeatureLevel {
+    var foundingLevel: FeatureLevel {
         featureLevel.map { max(FeatureLevel(rawValue: UInt8($0)), .lowest) } ?? .highest
     }
 }

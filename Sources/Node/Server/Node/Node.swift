@@ -198,7 +198,7 @@ public final class Node {
         let promise: Preparation?
         let stampsUsedMs: UInt64
         let split = configuration.memorySplit
-        let treeScaleMax = Segments.scaleMax(bytesMax: split.trees)
+
         do throws(StorageError) {
             (gaps, promise) = (try facts.gaps(), try facts.promise())
             (stampsUsedMs, foundLogs) = (try facts.stampsUsedMs(), try facts.logs())
@@ -208,7 +208,7 @@ public final class Node {
             journals = try FoundJournals(reading: storage, wasUnclean: past.wasUnclean)
             trees = try TreeReading.begin(
                 in: storage, topology.partitioning, loops: services.shardCount,
-                scaleMax: treeScaleMax)
+                TreeLog.Format(topology.featureLevel))
         } catch {
             throw StartFailure(error.description)
         }
@@ -238,7 +238,8 @@ public final class Node {
         settings.replySizeMax = configuration.replyBytesMax
         settings.mode = configuration.consistencyMode
         settings.shards = services.shardCount
-        settings.treeScaleMax = treeScaleMax
+        settings.treeBytesMax = split.trees / services.shardCount
+        settings.storedBytes = Int(services.storage.statistics.tableFilesBytes)
         settings.confirmsEpoch = true
         settings.isDeclaredAlone = configuration.isFounding
         settings.waitsForClock = topology.activeMembers.count > 1

@@ -68,14 +68,9 @@ extension NodeServices: UpkeepServices {
 
     func noteReclaim() { reclaims.wrappingAdd(1, ordering: .relaxed) }
 
-    func tellExpiry(of key: ObjectKey) {
-        let mailbox = mailboxes[shard(of: key.position)]
-        if mailbox.count < Shard.mailboxCommandsMax { mailbox.send(.expiryFound(key)) }
-    }
-
-    func countChanges(done: @escaping @Sendable (any UpkeepHost, [[Int]]) -> Void) {
-        gather(origin: 0, { (shard: Shard) in shard.dataPlane.vnodes.changes }) { host, changes in
-            if let shard = host.shard { done(shard, changes) }
+    func countValues(done: @escaping @Sendable (any UpkeepHost, [[Int]]) -> Void) {
+        gather(origin: 0, { (shard: Shard) in shard.dataPlane.valueCounts }) { host, counts in
+            if let shard = host.shard { done(shard, counts) }
         }
     }
 }

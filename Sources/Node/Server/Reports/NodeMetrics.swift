@@ -390,9 +390,12 @@ struct NodeMetrics {
                 "collection_fetch_bytes_sent", \.cellBytesSent,
                 "Bytes sent to replicas that lacked elements of a large collection."
             ),
-            ("moves_keys_streamed", \.keysStreamed, "Keys streamed to new replicas."),
-            ("moves_bytes_streamed", \.bytesStreamed, "Bytes streamed to new replicas."),
-            ("moves_files_streamed", \.filesStreamed, "SST files streamed to new replicas."),
+            ("moves_keys_streamed", \.keysStreamed, "Keys streamed to other replicas."),
+            ("moves_bytes_streamed", \.bytesStreamed, "Bytes streamed to other replicas."),
+            (
+                "moves_files_streamed", \.filesStreamed,
+                "SST files that this node has made of streams."
+            ),
             (
                 "moves_keys_shed", \.keysCleanedUp,
                 "Keys deleted because this node no longer replicates their keyspace."

@@ -15,25 +15,32 @@ final class Descriptors: Sendable {
         /// The rest.
         let clients: Int
 
-        /// More table files than this are not worth a descriptor each: see `StorageOptions`.
-        static let tableFilesMax = 1024
-        static let othersMax = 1024
+        /// What table files get even if clients then have too few.
+        private static let tableFilesMin = 1024
+        private static let othersMax = 1024
 
-        init(limit: Int) {
-            tableFiles = min(Self.tableFilesMax, limit / 4)
+        /// - Parameter wanted: how many clients are to be served.
+        init(limit: Int, clients wanted: Int) {
             others = min(Self.othersMax, limit / 4)
+            tableFiles = min(limit / 4, max(Self.tableFilesMin, limit - others - wanted))
             clients = max(1, limit - tableFiles - others)
         }
     }
 
+    /// Enough for ten terabytes in table files of the default size.
+    private static let limitMax = 1 << 20
+
     let tableFilesMax: Int
     /// Connections of strangers to the peers' port.
     let strangersMax: Int
+    private let possibleClients: Int
     private let allowed: Atomic<Int>
 
     init(_ configuration: Configuration, _ log: Log) {
-        let shares = Self.shares(for: configuration.clientsMax)
-        tableFilesMax = shares.tableFiles
+        let limit = ProcessFacts.raiseOpenFilesLimit(
+            to: max(Self.limitMax, 2 * configuration.clientsMax))
+        let shares = Shares(limit: limit, clients: configuration.clientsMax)
+        (tableFilesMax, possibleClients) = (shares.tableFiles, shares.clients)
         strangersMax = shares.others / 4
         allowed = Atomic(min(configuration.clientsMax, shares.clients))
         guard clientsMax < configuration.clientsMax else { return }
@@ -51,22 +58,15 @@ final class Descriptors: Sendable {
     /// Why there cannot be so many clients; nil when there can.
     func refusal(of configuration: Configuration) -> ConfigurationError? {
         let wanted = configuration.clientsMax
-        let possible = Self.shares(for: wanted).clients
-        guard wanted > possible else { return nil }
+        guard wanted > possibleClients else { return nil }
         return .conflict(
             name: "maxclients",
             reason: "'maxclients' is \(wanted), but the open file limit of this process allows "
-                + "only \(possible) clients (ulimit -n)")
+                + "only \(possibleClients) clients (ulimit -n)")
     }
 
     func configure(_ configuration: Configuration) {
-        let possible = Self.shares(for: configuration.clientsMax).clients
-        allowed.store(min(configuration.clientsMax, possible), ordering: .relaxed)
+        allowed.store(min(configuration.clientsMax, possibleClients), ordering: .relaxed)
     }
 
-    /// Raises the limit as far as so many clients need it and the system lets us.
-    private static func shares(for clients: Int) -> Shares {
-        let wanted = clients + Shares.tableFilesMax + Shares.othersMax
-        return Shares(limit: ProcessFacts.raiseOpenFilesLimit(to: wanted))
-    }
 }

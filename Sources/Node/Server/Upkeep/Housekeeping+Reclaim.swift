@@ -21,15 +21,15 @@ extension Housekeeping {
                 reclaimPlan.withLock { $0.end() }
                 return reclaim(on: host)
             }
-            services.countChanges { [self] in reclaimNext($1, $0) }
+            services.countValues { [self] in reclaimNext($1, $0) }
         }
     }
 
-    private func reclaimNext(_ changes: [[Int]], _ host: any UpkeepHost) {
+    private func reclaimNext(_ counts: [[Int]], _ host: any UpkeepHost) {
         let partitioning = host.topology.partitioning
         var sums = [Int](repeating: 0, count: partitioning.count)
         // Not those of a shard that has split its partitions sooner or later than this one.
-        for part in changes where part.count == sums.count {
+        for part in counts where part.count == sums.count {
             for index in sums.indices { sums[index] += part[index] }
         }
         guard let index = reclaimPlan.withLock({ $0.next(sums) }) else {

@@ -10,7 +10,7 @@ internal import MartletStorage
 internal import Synchronization
 
 /// What has to be done now and then for the whole node: watching free space and memory, laying the
-/// epoch ceiling ahead, finding values whose deadline has passed, and getting space back.
+/// epoch ceiling ahead, and getting space back.
 ///
 /// Its timers run on the first shard's loop, its work on the workers.
 final class Housekeeping: Sendable {
@@ -22,6 +22,7 @@ final class Housekeeping: Sendable {
     private static let leftoversPeriodMs: UInt64 = 1000
     private static let garbagePeriodMs: UInt64 = 1000
     private static let memoryPeriodMs: UInt64 = 100
+    private static let corruptionPeriodMs: UInt64 = 5000
     /// By how much a process grows before it is worth looking for free memory again.
     private static let memoryGrowthBytes = 32 << 20
 
@@ -56,9 +57,9 @@ final class Housekeeping: Sendable {
         every(Self.memoryPeriodMs, host) { $0.checkMemory() }
         every(EpochCeiling.renewMs, host) { $0.renewCeiling() }
         every(Self.garbagePeriodMs, host) { $0.removeGarbage() }
-        sweep(from: [])
+        every(Self.corruptionPeriodMs, host) { $0.checkCorruption() }
         reclaim(on: host)
-        count(CensusStep(host.topology.partitioning))
+
     }
 
     private func every(
@@ -156,6 +157,16 @@ final class Housekeeping: Sendable {
             services.log.error(
                 "corrupt blocks cannot be replaced: check the disk", ["reason": .describing(error)])
         }
+    }
+
+    /// Corruption is over once no read has met any for a period, and its files are repaired or
+    /// gone.
+    private func checkCorruption() {
+        guard let metNs = services.reachability.current.damageNs,
+            SystemClock.monotonicNs() > metNs + Self.corruptionPeriodMs * 1_000_000,
+            (try? services.storage.hasCorruptTables()) == false
+        else { return }
+        services.reachability.noteWhole(since: metNs + 1)
     }
 
     private func renewCeiling() {

@@ -5,8 +5,7 @@
 /// each of the others once, since values may have been replaced by smaller ones, too. After that
 /// only those with new deletes: rewriting what is live gains nothing.
 struct ReclaimPlan {
-    /// The most keys that each partition has had since it was last rewritten, counted from the
-    /// node's start.
+    /// The most keys that each partition has had since it was last rewritten.
     private var keysMax: [Int] = []
     private var isRewritten: [Bool] = []
 
@@ -15,8 +14,7 @@ struct ReclaimPlan {
 
     /// The partition to rewrite now; nil when that would gain nothing.
     ///
-    /// - Parameter keys: how many keys with a value each partition has, counted from the node's
-    ///   start.
+    /// - Parameter keys: how many keys with a value each partition has.
     mutating func next(_ keys: [Int]) -> Int? {
         note(keys)
         let removals = keys.indices.map { keysMax[$0] - keys[$0] }

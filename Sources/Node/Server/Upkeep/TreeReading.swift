@@ -9,16 +9,15 @@ enum TreeReading {
     /// The trees of all partitions, as the last run has left them, and a new log of them. It takes
     /// as long whatever the data's size.
     ///
-    /// - Parameters:
-    ///   - loops: of the run that begins.
-    ///   - scaleMax: that its trees may have.
+    /// - Parameter loops: of the run that begins.
     static func begin(
-        in storage: any StorageEngine, _ partitioning: Partitioning, loops: Int, scaleMax: Int
+        in storage: any StorageEngine, _ partitioning: Partitioning, loops: Int,
+        _ format: TreeLog.Format
     ) throws(StorageError) -> FoundTrees {
         // A disk that has damaged either keeps nothing from starting: trees are counted then.
         let records = try? readLog(storage)
         let (trees, changes) = TreeLog.begin(
-            records, partitioning, loops: loops, scaleMax: scaleMax,
+            records, partitioning, loops: loops, format,
             holdsData: holdsObjects(storage))
         var batch = WriteBatch()
         batch.delete(NodeFactKey.recount(.trees), in: .meta)

@@ -13,14 +13,7 @@ internal import MartletStorage
 protocol UpkeepHost: AnyObject {
     var loop: EventLoop { get }
     var topology: Topology { get }
-    var vnodes: Vnodes { get }
-    /// Whether stores are on their way to the disk.
-    var isStoring: Bool { get }
 
-    /// Whether this shard is one of the partition's replicas.
-    func owns(_ partition: PartitionID) -> Bool
-    /// The partition's keys are counted, or are about to be.
-    func noteCounted(_ partition: PartitionID, _ found: KeyCensus?)
     /// A pause of background work, longer when clients would notice it.
     func lengthened(pauseMs: UInt64) -> UInt64
 }
@@ -63,8 +56,6 @@ protocol UpkeepServices: AnyObject, Sendable {
     func renewActors() -> Bool
     /// A partition's space was got back.
     func noteReclaim()
-    /// Has a key looked at that is past its deadline. A loop that is behind gets it another time.
-    func tellExpiry(of key: ObjectKey)
-    /// By how much the keys of each partition have changed since the start, by shard.
-    func countChanges(done: @escaping @Sendable (any UpkeepHost, [[Int]]) -> Void)
+    /// The keys with a value in each partition, by shard.
+    func countValues(done: @escaping @Sendable (any UpkeepHost, [[Int]]) -> Void)
 }

@@ -803,7 +803,7 @@ extension InjectedBug {
                 [.nothingLost, .countersExact, .causalOrder], seeds: 1000, in: [.moves],
                 needs: [.spareNodes, .quickPurges, .lull])
         case .countsMissMerges:
-            Row("merges do not update the key count", [.keysCounted], seeds: 100)
+            Row("merges do not update the key count", [.keysCounted, .expiryIndexed], seeds: 100)
         case .skipsDrain:
             Row(
                 "a move advances while requests from an earlier stage are in flight", [.moveStages],
@@ -842,6 +842,29 @@ extension InjectedBug {
             Row(
                 "streamed records are missing from the receiver's tree", .trees, seeds: 100,
                 in: [.moves], needs: [.streaming])
+        case .expiryIndexMissesMerges:
+            Row("a merged TTL is missing from the expiry index", [.expiryIndexed], seeds: 50)
+        case .streamsSkipExpiryIndex:
+            Row(
+                "streamed keys are missing from the expiry index", [.expiryIndexed], seeds: 500,
+                in: [.moves], needs: [.streaming])
+        case .refillReplacesLocalKeys:
+            Row(
+                "a refill replaces records that the replica has", .trees, seeds: 2000,
+                needs: [.refills, .smallCache], faults: [.wipedNode])
+        case .refillIgnoresCache:
+            Row(
+                "a refill brings a key that is cached as absent", .trees, seeds: 2000,
+                needs: [.refills], faults: [.wipedNode])
+        case .refillAdmitsLoads:
+            Row(
+                "a key is loaded while a file with it is ingested", .trees, seeds: 2000,
+                needs: [.refills], faults: [.wipedNode, .slowDisk])
+        case .refillOutlivesFlush:
+            Row(
+                "a file that is ingested during a flush stays", [.flushedStaysGone, .cleanup],
+                seeds: 2000,
+                in: [.flushes, .moves], needs: [.refills], faults: [.wipedNode, .slowDisk])
         case .shedsNothing:
             Row(
                 "a replica keeps surplus keys after their keyspace's n is lowered", [.cleanup],

@@ -25,6 +25,7 @@ enum Rule: String, CaseIterable, Sendable {
     case clocksAgree = "clocks agree"
     case contactOutweighsRumours = "contact outweighs rumours"
     case expiredStaysGone = "expired stays gone"
+    case expiryIndexed = "expiring keys indexed"
     case forwardedOnce = "forwarded at most once"
     case contextsBounded = "contexts bounded"
     case queuesBounded = "queues bounded"

@@ -62,7 +62,7 @@ final class TreeChecker: Checker {
             }
             let scale = sums[partition].scale
             sums[partition].replace(
-                .none, with: Object.digest(of: record),
+                .none, with: Object.digest(of: record), at: key.position,
                 in: Segments.index(of: key.position, partitioning, scale: scale),
                 of: Segments.count(of: partitioning, scale: scale))
         }

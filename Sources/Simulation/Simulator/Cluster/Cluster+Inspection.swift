@@ -78,7 +78,7 @@ extension Cluster {
             || Set(members.flatMap { $0.process?.shards.map(\.plane.epoch) ?? [] }).count > 1
     }
 
-    /// The sweeper of a node looks at every record.
+    /// A node expires what it can, without waiting for its sweeper.
     func sweep(_ index: Int) {
         for key in self[index].disk.keys {
             post(.expiryFound(key), to: index, shard: sharding(of: index).shard(of: key.position))
@@ -96,19 +96,23 @@ extension Cluster {
             }
     }
 
-    /// Sweeps only the records that still have an expired payload. Returns whether there are any.
-    func sweepExpired() -> Bool {
-        var isFound = false
-        for node in members {
-            let (nowMs, sharding) = (now(node.index).wallMs, sharding(of: node.index))
-            for key in node.disk.keys {
+    /// The records that still have an expired payload.
+    var expiredCopies: [(node: Int, key: ObjectKey)] {
+        members.filter { $0.disk.facts.topology?.isFollowing == false }.flatMap { node in
+            node.disk.keys.filter { key in
                 let object = node.disk.records[key].flatMap { try? Object(decoding: $0) }
-                guard object?.wantsExpiry(nowMs: nowMs) == true else { continue }
-                post(.expiryFound(key), to: node.index, shard: sharding.shard(of: key.position))
-                isFound = true
-            }
+                return object?.wantsExpiry(nowMs: now(node.index).wallMs) == true
+            }.map { (node.index, $0) }
         }
-        return isFound
+    }
+
+    /// Expires only those, at once. Returns whether there are any.
+    func sweepExpired() -> Bool {
+        let copies = expiredCopies
+        for (node, key) in copies {
+            post(.expiryFound(key), to: node, shard: sharding(of: node).shard(of: key.position))
+        }
+        return !copies.isEmpty
     }
 
     /// Elections that any node has started.

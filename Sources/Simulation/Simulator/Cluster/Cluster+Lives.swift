@@ -1,3 +1,4 @@
+internal import MartletAntiEntropy
 internal import MartletConsensus
 internal import MartletControlPlane
 internal import MartletEngine
@@ -99,7 +100,7 @@ extension Cluster {
         governance.tickDetector(index)
         tellOfDisk(index)
         if nodes.contains(where: { $0.fullSinceNs != nil }) { announceSpace(to: index) }
-        scans.takeCensus(of: index)
+
         mix(UInt64(index))
         observer?(.started(node: index))
         for other in nodes.indices.map({ $0 + 1 }) {
@@ -376,10 +377,18 @@ extension ClusterOptions.Bounds {
         if let count = lingering { settings.lingeringMax = count }
         if let count = siblings { settings.siblingsMax = count }
         if let count = tokenExceptions { settings.tokenExceptionsMax = count }
-        if let bytes = streamBytes { settings.streamBytes = bytes }
+        if let bytes = streamBytes {
+            (settings.streamBytes, settings.streamFileBytes) = (bytes, 2 * bytes)
+        }
+        if streamsRefills {
+            (settings.exchangeThresholds.streamKeys, settings.verifiedStreamFactor) = (1, 1)
+        }
+        if locatesKeys { settings.exchangeThresholds.leafKeys = 0 }
+        if let ms = expiryGraceMs { settings.expiryGraceMs = ms }
+        settings.expiryRetryMsMax = 300
         settings.guessesWildly = guessesWildly
         if refinesTrees {
-            settings.treeScaleMax = 2
+            settings.treeBytesMax = .max
             settings.leafKeysMax = 0
             settings.countedMax = 1
         }

@@ -95,6 +95,11 @@ struct ClusterOptions {
         var siblings: Int?
         var tokenExceptions: Int?
         var streamBytes: Int?
+        /// Whether one missing key is worth a stream, and one key in a leaf worth locating.
+        var streamsRefills = false
+        var locatesKeys = false
+        /// How long the sweeper leaves an expired value alone.
+        var expiryGraceMs: UInt64?
         var guessesWildly = false
         /// Whether leaves of trees become finer at once, counted record by record.
         var refinesTrees = false

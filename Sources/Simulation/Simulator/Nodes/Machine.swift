@@ -186,6 +186,8 @@ final class Process {
         var pass: Pass
         /// A worker writes batches of this shard: those that come meanwhile wait behind them.
         var isWritingLate = false
+        /// The files that streams are writing, by stream. Looked up and never iterated.
+        var streamFiles: [UInt64: [Record]] = [:]
         /// What leaves at the end of this pass, one frame a connection.
         var outbox: [Outgoing] = []
         /// When the commands that this pass has forwarded arrive, by node. Never iterated.

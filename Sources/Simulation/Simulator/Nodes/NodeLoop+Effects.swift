@@ -170,22 +170,37 @@ extension NodeLoop {
                 }
                 hasRoom = packing.add(key: key.span, value: value.span)
             }
-            result = packing.result(next: next, step: {}, buildTable: { $0.bytes })
+            result = packing.result(next: next)
         case .assemble(var assembling):
             cluster[index].disk.records.cells.fill(&assembling)
             result = assembling.result(isRead: true)
         case .readPages(let work, _): result = work()
         case .index(let work): result = .indexed(work())
-        case .load(var loading):
-            if ingest(loading.sift(step: {}).flatMap(\.records)) { result = loading.result }
-        case .loadFile(let loading):
-            guard let records = try? PackedRecords(loading.file).records,
-                records.allSatisfy({
-                    !$0.key.lexicographicallyPrecedes(loading.start)
-                        && $0.key.lexicographicallyPrecedes(loading.end)
-                })
-            else { fatalError("a source has built an invalid file") }
-            if ingest(records) { result = loading.result }
+        case .append(var appending):
+            let (chunks, entries) = appending.sift {}
+            state.streamFiles[appending.stream, default: []] += chunks.flatMap(\.records)
+            cluster[index].disk.writeFromWorker(entries)
+            let size = state.streamFiles[appending.stream]?.reduce(0) { $0 + $1.value.count } ?? 0
+            result = appending.result(isFinished: size >= appending.fileBytes)
+        case .ingest(var ingesting):
+            guard let file = state.streamFiles.removeValue(forKey: ingesting.stream) else {
+                fatalError("a stream has no file")
+            }
+            let (disk, start, end) = (cluster[index].disk, ingesting.start, ingesting.end)
+            guard !disk.hasDamage(from: start, to: end) else { break }
+            for key in disk.scan(.objects, from: start, to: end, .unlimited).records.map(\.key) {
+                ingesting.exclude(key.span)
+            }
+            let kept = file.filter { record in
+                let (key, value) = (record.key, record.value)
+                return ingesting.keeps(key.span, value.span)
+            }
+            // The loop goes on while the file is rewritten.
+            return later { [failure = result, success = ingesting.result] loop in
+                let result = loop.ingest(kept) ? success : failure
+                loop.later { $0.apply(.bulkDone(result)) }
+            }
+        case .discard(let stream): state.streamFiles[stream] = nil
         }
         later { $0.apply(.bulkDone(result)) }
     }

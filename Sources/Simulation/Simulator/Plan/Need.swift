@@ -17,6 +17,8 @@ enum Need: Sendable {
     case fullContexts
     /// No anti-entropy, which would repair what the bug does; Merkle trees that are refined.
     case noTrees, finerTrees
+    /// A replica that lacks a single key asks for a stream.
+    case refills
     /// Tombstones are purged soon; sooner than a stage of a move ends.
     case purges, quickPurges
     /// Passes of the event loop that postpone most of their work.
@@ -87,6 +89,7 @@ extension Cluster.Options {
         if needs.contains(.fullContexts) { contextActorsMax = 5 }
         if needs.contains(.purges) { purgeRestMs = 300 }
         if needs.contains(.finerTrees) { bounds.refinesTrees = true }
+        if needs.contains(.refills) { bounds.streamsRefills = true }
         if needs.contains(.shortPasses) { bounds.heavyWork = bounds.heavyWork ?? 400 }
         if needs.contains(.fallbacks) {
             nodes = max(5, nodes)

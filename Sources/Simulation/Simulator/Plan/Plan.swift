@@ -273,6 +273,9 @@ struct Plan {
         if apart.oneIn(3) { options.bounds.refinesTrees = true }
         options.bounds.inlineCells = apart.pick([1, 1, 2, 4, 32])
         if options.bounds.inlineCells == 2 { options.bounds.loopBytes = 256 }
+        if apart.oneIn(2) { options.bounds.streamsRefills = true }
+        options.bounds.locatesKeys = apart.oneIn(2)
+        options.bounds.expiryGraceMs = apart.pick([0, 50, 50, 700])
     }
 
     mutating func drawPurgeRest(_ random: inout SeededRandom) {

@@ -14,15 +14,14 @@ struct Recovery {
     static let clocksMs: UInt64 = 12_000
     /// For the failure detectors to see all members alive.
     private static let reconnectMsMax: UInt64 = 30_000
-    /// How long after its last slow pass a loop may still shed load.
-    private static let overloadMs: UInt64 = 1500
     private static let restMsMax: UInt64 = 20_000
     private static let intentsMsMax: UInt64 = 5000
     private static let comparingMsMax: UInt64 = 60_000
     static let purgingMsMax = 30_000
     /// How long a restored single node listens for other members before it serves.
     private static let listeningMs: UInt64 = 2100
-    private static let sweepsMax = 20
+    /// Until the sweeper has come to an expired key or field.
+    private static let sweeperMs: UInt64 = 1600
 
     let scene: Scene
     let plan: Plan
@@ -38,7 +37,7 @@ struct Recovery {
         guard !scene.isBroken else { return }
         // All TTLs end, by every clock.
         let errorMs = min(UInt64(cluster.clockErrors.spreadMs), Self.clocksMs)
-        cluster.wait(ms: max(errorMs + UInt64(CommandGenerator.ttlMsMax), Self.overloadMs))
+        cluster.wait(ms: errorMs + UInt64(CommandGenerator.ttlMsMax) + Self.sweeperMs)
         if isUnverifiedAlone { cluster.wait(ms: Self.listeningMs) }
         guard comesToRest() else { return }
         // A delayed proposal may have changed the placement after its operator had finished.
@@ -55,16 +54,18 @@ struct Recovery {
         // Repairing a corrupt copy adds an event, and reads carry none to other regions.
         if plan.regions != nil, !scene.isBroken, !compares() { return }
         scanner.scanAll()
-        cluster.sweepAll()
         cluster.wait(ms: 500)
-        // A shard that had no room for a key's load leaves it to a later sweep.
-        for _ in 0..<Self.sweepsMax {
-            guard cluster.sweepExpired() else { break }
-            cluster.wait(ms: 50)
-        }
+        awaitExpiry()
         awaitIntents()
         awaitEmptyQueues()
         if comesToRest() { scanner.countKeys() }
+    }
+
+    /// The sweeper frees every expired value without help.
+    private func awaitExpiry() {
+        scene.wait(.expiryIndexed, msMax: Self.restMsMax) {
+            cluster.expiredCopies.first.map { "\(cluster.text($0.key, on: $0.node)) is not freed" }
+        }
     }
 
     /// A replica that has missed a notice finishes its intent after a second, once it is verified.
@@ -140,7 +141,6 @@ struct Recovery {
                 let obstacles = cluster.shards.flatMap(\.plane.maintenanceStatus.heldBack).prefix(4)
                 return scene.fail(.tombstonesGo, "\(left.name) still has tombstones: \(obstacles)")
             }
-            cluster.sweepAll()
             // A tombstone that its leader lacks needs anti-entropy, and restarts reset its period.
             if (0..<100).contains(waitedMs - Self.purgingMsMax / 2) { hurryRepair() }
             cluster.wait(ms: 100)

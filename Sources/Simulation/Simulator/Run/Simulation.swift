@@ -84,7 +84,7 @@ final class Simulation {
         [
             DotChecker(), BoundChecker(plan), LivenessChecker(), TopologyChecker(), ChangeChecker(),
             FenceChecker(), FlushChecker(), PlainChecker(), EffectOrderChecker(), TreeChecker(),
-            LevelChecker(), IndexChecker(), ContactChecker(),
+            LevelChecker(), IndexChecker(), ContactChecker(), ExpiryIndexChecker(),
         ]
     }
 

@@ -143,6 +143,13 @@ struct Disk {
         }
     }
 
+    /// Logs changes that belong to no shard's batch.
+    mutating func writeFromWorker(_ changes: [WriteBatch.Change]) {
+        for change in changes { written.apply(change) }
+        guard unsynced.isEmpty else { return unsynced[unsynced.count - 1].changes += changes }
+        for change in changes { durable.apply(change) }
+    }
+
     /// Makes the first `count` unsynced batches durable and returns them.
     mutating func sync(_ count: Int) -> [Batch] {
         let synced = Array(unsynced.prefix(count))
@@ -211,6 +218,7 @@ struct Disk {
         let records = scan(.trees, from: TreeLog.keysStart, to: TreeLog.keysEnd, .unlimited).records
         let (trees, changes) = TreeLog.begin(
             records, sharding.partitioning, loops: sharding.shards,
+            TreeLog.Format(facts.topology?.featureLevel ?? .initial),
             holdsData: !self.records.isEmpty)
         for change in changes { written.apply(change) }
         durable = written

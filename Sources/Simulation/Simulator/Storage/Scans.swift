@@ -69,34 +69,9 @@ struct Scans {
                     && shard.topology.isLed(
                         $0, by: cluster[index].number, canReach: shard.plane.canReach)
             }
-            count.add(shard.plane.vnodes.count(led, nowMs: cluster.now(index).wallMs))
+            count.add(shard.plane.keyCount(of: led, nowMs: cluster.now(index).wallMs))
         }
         return count
-    }
-
-    /// Counts what a node that starts has on its disk. A server does so again and again; here all
-    /// that follows is left to the data planes, so that nothing hides what they miscount.
-    ///
-    /// The same where partitions were split, once all is on the disk.
-    func takeCensus(of index: Int) {
-        guard let process = cluster[index].process else { return }
-        let (now, partitioning) = (cluster.now(index), cluster.sharding(of: index).partitioning)
-        let flushed = Timestamp(rawValue: process.shards[0].topology.flushStamp)
-        var found = Array(
-            repeating: KeyCensus(flushed: flushed, nowMs: now.wallMs), count: partitioning.count)
-        for key in cluster[index].disk.keys {
-            let record = cluster[index].disk.records[key] ?? []
-            found[partitioning.partition(of: key.position).index].add(record, in: key.database)
-        }
-        var effects: [ShardEffect] = []
-        for partition in partitioning.all {
-            let shard = partitioning.shard(of: partition, among: process.shards.count)
-            guard !process.shards[shard].plane.vnodes.hasCounted(partition) else { continue }
-            for census in [nil, found[partition.index]] {
-                process.shards[shard].plane.apply(
-                    .counted(partition, census), now: now, into: &effects)
-            }
-        }
     }
 
 }

@@ -143,7 +143,7 @@ extension ScenarioPlayer {
         switch name {
         case "inFlight": return plane.inFlightCount
         case "parked": return plane.parkedCount
-        case "liveKeys": return plane.vnodes.changes.reduce(0, +)
+        case "liveKeys": return plane.valueCounts.reduce(0, +)
         default:
             let children = Mirror(reflecting: plane.counters).children
             return children.first { $0.label == name }.flatMap { $0.value as? UInt64 }.map(Int.init)

@@ -15,10 +15,11 @@ struct StagedCluster {
 
     init(
         nodes: Int = 3, n: Int = 3, shards: Int = 1, level: FeatureLevel = .highest,
-        inFlightMax: Int? = nil
+        inFlightMax: Int? = nil, expiryGraceMs: UInt64? = nil
     ) throws {
         test = try SessionCluster(nodes: nodes) {
             $0.shards = shards
+            $0.bounds.expiryGraceMs = expiryGraceMs
             $0.inFlightMax = inFlightMax ?? $0.inFlightMax
             ($0.n, $0.profile, $0.hasDetectors, $0.featureLevel) = (n, .calm, false, level)
             $0.consistency = Consistency(r: n / 2 + 1, w: n / 2 + 1, timeoutMs: 3000)

@@ -130,8 +130,8 @@ enum Samples {
         .executed(id: 12, reply: Array(":1\r\n".utf8)), .refused(id: 13, .epoch),
         .control([64, 65]), .tree(id: 15, .records(position: 5, from: [1])),
         .treeTold(id: 16, .records([1, 8, 1, 9], next: [3], scale: 1)),
-        .tree(id: 15, .file(position: 5, from: [1])),
-        .treeTold(id: 16, .file([1, 8], summary: [2], next: [3], scale: 1)),
+        .tree(id: 15, .counts(position: 5, scale: 0, span: 32, [TreeNode(first: 32, digest: 9)])),
+        .treeTold(id: 16, .sums([RunSum(marks: 1, locator: 2, count: 3)])),
     ]
 
     static let handshakes: [PeerHandshake.Message] = {

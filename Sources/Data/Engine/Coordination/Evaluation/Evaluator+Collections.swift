@@ -35,9 +35,9 @@ extension Evaluator {
         }
         if request.operation.kind == .read, context.usesPages, entry.spill != nil,
             entry.object.expiredFieldCount(nowMs: context.ttlClockMs)
-                > context.settings.inlineCellsMax
+                > context.settings.inlineCellsMax, context.hashesToSweep.isEmpty
         {
-            context.hashToSweep = request.key
+            context.hashesToSweep.append(request.key)
         }
         var work =
             request.operation.searchesCollection

@@ -43,7 +43,7 @@ public struct ScanSkips: Sendable {
             let positions = partitioning.positions(of: partition)
             // Most databases are empty or small, and would cost as much to scan as all together.
             let isUnused =
-                scan.database != .zero && !vnodes.mayHaveKeys(in: partition, of: scan.database)
+                scan.database != .zero && tree.census?.mayHaveKeys(in: scan.database) == false
             if isOver || isUnused {
                 ranges.append(positions)
             } else if hasDeletions, runsLeft > 0 {

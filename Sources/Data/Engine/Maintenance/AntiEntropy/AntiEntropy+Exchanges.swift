@@ -69,7 +69,8 @@ extension AntiEntropy {
         guard context.mayWorkInBackground(orWakeAt: &wakeNs) else { return }
         let exchange = Exchange(
             segmentCount: Segments.count(of: context.routing.partitioning),
-            isRootUnequal: pair.isRootUnequal, isBehind: source != nil)
+            isRootUnequal: pair.isRootUnequal, isBehind: source != nil,
+            thresholds: context.exchangeThresholds(mayStream: context.settings.streamBytes > 0))
         pairs.all[index].begin()
         running.append(
             RunningExchange(
@@ -145,14 +146,15 @@ extension AntiEntropy {
         let (one, nowNs) = (running[index], context.now.monotonicNs)
         let grid = one.grid(context.routing.partitioning)
         switch one.exchange.step {
-        case .compareSums(let runs):
+        case .compareSums, .fetchSums:
             guard let tree = pairs.all[one.pair].tree(in: store.trees) else {
                 return end(index, dueNs: nowNs + Self.retryNs)
             }
             let id = wait(index, .comparingSums, for: one.peer, nowNs)
-            send(grid.request(id: id, comparing: runs, of: tree), for: one, &context)
+            send(grid.request(id: id, for: one.exchange.step, of: tree), for: one, &context)
         case .rest: running[index].stage = .resting(untilNs: nowNs + Self.restNs)
-        case .compareKeys(let run): read(index, grid.range(of: run), &store, &context)
+        case .compareKeys(let run):
+            read(index, grid.range(of: run, offset: one.exchange.offset), &store, &context)
         case .end(let outcome):
             if let source = one.source {
                 outbox.post(.verification(.caughtUp(one.partition, with: source)), &context)
@@ -210,12 +212,28 @@ extension AntiEntropy {
     ) -> Bool {
         let (one, nowNs) = (running[index], context.now.monotonicNs)
         switch (one.stage, AntiEntropyResponse(response.message)) {
-        case (.comparingSums, .differing(let differing)):
+        case (.comparingSums, let answer?):
             guard let tree = pairs.all[one.pair].tree(in: store.trees) else {
                 end(index, dueNs: nowNs + Self.restNs)
                 return true
             }
-            running[index].exchange.noteSums(differing: differing, tree)
+            switch answer {
+            case .differing(let differing):
+                guard case .compareSums = one.exchange.step else { return false }
+                running[index].exchange.noteSums(differing: differing, tree)
+            case .sums(let sums):
+                guard case .fetchSums(let runs) = one.exchange.step,
+                    running[index].exchange.note(sums, tree)
+                else { return false }
+                let grid = one.grid(context.routing.partitioning)
+                if beginRefill(
+                    grid, runs, theirs: sums.map { Int($0.count) }, from: one.peer, tree, &context)
+                {
+                    end(index, dueNs: nowNs + Self.retryNs)
+                    return true
+                }
+            case .wanted: return false
+            }
             let found = running[index].exchange.differingCount - one.exchange.differingCount
             if found > 0 {
                 context.counters.segmentsDiffering += UInt64(found)

@@ -49,10 +49,7 @@ extension AntiEntropy {
         guard
             let tree = trees[partition, context.routing.share(of: partition, with: requester.node)]
         else { return requester.refuse(.overloaded, &context) }
-        guard scale <= Segments.scaleMax(of: partitioning), nodes.count <= Int(UInt16.max) + 1,
-            case let count = Segments.count(of: partitioning, scale: scale),
-            nodes.allSatisfy({ span > 0 && Int($0.first) + span <= count })
-        else { return requester.refuse(.corrupt, &context) }
+        guard grid.contains(nodes, span: span) else { return requester.refuse(.corrupt, &context) }
         let differing = nodes.indices.filter { index in
             let (node, first) = (nodes[index], Int(nodes[index].first))
             let run = first..<first + span
@@ -66,6 +63,29 @@ extension AntiEntropy {
             }
         }
         requester.respond(AntiEntropyResponse.differing(differing.map { UInt16($0) }), &context)
+    }
+
+    /// - Parameter nodes: with the requester's counts of keys.
+    mutating func serve(
+        counts nodes: [TreeNode], span: Int, in grid: SegmentGrid, _ requester: PeerRequester,
+        _ trees: Forest, _ context: inout ShardContext
+    ) {
+        let partition = grid.partition
+        guard admit(requester, to: partition, context),
+            let tree = trees[partition, context.routing.share(of: partition, with: requester.node)]
+        else { return requester.refuse(.overloaded, &context) }
+        guard grid.contains(nodes, span: span) else { return requester.refuse(.corrupt, &context) }
+        let runs = nodes.map { Int($0.first)..<Int($0.first) + span }
+        let theirs = nodes.map { Int(UInt32(clamping: $0.digest)) }
+        if !requester.isPurge,
+            beginRefill(grid, runs, theirs: theirs, from: requester.node, tree, &context)
+        {
+            turns.release(requester.node, from: partition, context.now.monotonicNs)
+            return requester.refuse(.overloaded, &context)
+        }
+        let sums = runs.map { tree.sum(of: $0, scale: grid.scale) }
+            .map { RunSum(marks: $0.marks, locator: $0.locator, count: $0.count) }
+        requester.respond(AntiEntropyResponse.sums(sums), &context)
     }
 
     /// Whether the requester may search the partition for differences. One replica does so at a

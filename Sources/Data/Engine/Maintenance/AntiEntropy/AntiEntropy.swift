@@ -26,6 +26,8 @@ struct AntiEntropy: MaintenanceJob {
         case sent(RepairWork, PartitionID, to: NodeNumber)
         /// The node, which may be this one, has taken a full chunk of hints.
         case hintBacklog(NodeNumber)
+        /// The partition can be compared again. An interrupted refill may be repeated.
+        case refillEnded(PartitionID, wasInterrupted: Bool)
     }
 
     enum Pending: Sendable {
@@ -59,6 +61,9 @@ struct AntiEntropy: MaintenanceJob {
     /// As other jobs have reported them. Looked up, never iterated.
     private(set) var lags: [PartitionID: PurgeLag] = [:]
     private var awaitedSinceNs: [PartitionID: UInt64] = [:]
+    /// Partitions that were refilled and not found equal since: what a stream leaves out goes key
+    /// by key. Looked up, never iterated.
+    private var refilled: Set<PartitionID> = []
     /// The indices of pairs that an admin wants compared before all others.
     private var urgent: [Int] = []
     private var epoch: UInt64 = 0
@@ -199,6 +204,34 @@ struct AntiEntropy: MaintenanceJob {
         context.effects.append(.send(peer, message, by: view, after: .none))
     }
 
+    /// Asks for a stream if this replica lacks most of what the peer has in the whole partition, or
+    /// in its rest.
+    ///
+    /// - Parameter theirs: the peer's keys in each run.
+    mutating func beginRefill(
+        _ grid: SegmentGrid, _ runs: [Range<Int>], theirs: [Int], from peer: NodeNumber,
+        _ tree: SumTree, _ context: inout ShardContext
+    ) -> Bool {
+        let (partition, routing, settings) = (grid.partition, context.routing, context.settings)
+        let factor = routing.unverified.contains(partition) ? 1 : settings.verifiedStreamFactor
+        guard runs.reduce(0, { $0 + $1.count }) == Segments.count(of: grid.partitioning),
+            grid.scale == 0,
+            settings.streamBytes > 0, let keysMin = settings.exchangeThresholds.streamKeys,
+            !refilled.contains(partition), lags[partition] == nil,
+            routing.transfer(of: partition) == nil,
+            routing.depth(of: partition, with: peer)
+                == routing.depth(of: partition, with: routing.node),
+            context.space.allows(.bulkCopy), context.mayStoreStreams,
+            let first = Exchange.firstDeficit(
+                own: runs.map { Int(tree.sum(of: $0).count) }, theirs: theirs,
+                keysMin: keysMin * factor)
+        else { return false }
+        refilled.insert(partition)
+        let start = grid.start(of: runs[first].lowerBound)
+        outbox.post(.rebalance(.refill(partition, from: start, source: peer)), &context)
+        return true
+    }
+
     // MARK: Results
 
     mutating func receive(
@@ -257,6 +290,9 @@ struct AntiEntropy: MaintenanceJob {
         // The peer may have missed something since the exchange began.
         guard pair.isVerified else { return pairs.all[index].dueNs = nowNs + Self.retryNs }
         turns.noteEqual(pair.peer, pair.partition, nowNs)
+        if !refilled.isEmpty, pairs.isEqual(pair.partition, sinceNs: 0) {
+            refilled.remove(pair.partition)
+        }
         outbox.post(.hintedHandoff(.foundEqual(pair.peer, pair.partition)), &context)
         outbox.post(.verification(.foundEqual(pair.peer, pair.partition)), &context)
         if let sinceNs = awaitedSinceNs[pair.partition], !pair.isVerified(sinceNs: sinceNs) {
@@ -288,6 +324,9 @@ struct AntiEntropy: MaintenanceJob {
             }
         case .catchUpEnded(let id, let isComplete):
             finishCatchUp(id, isComplete: isComplete, &store, &context)
+        case .refillEnded(let partition, let wasInterrupted):
+            if wasInterrupted { refilled.remove(partition) }
+            pairs.invalidate(partition, nowNs)
         case .hintBacklog(let node): backlogs.noteFullChunk(for: node, nowNs)
         case .sent(let work, let partition, let node):
             if let index = pairs.index(of: partition, node) { pairs.all[index].work += work }
@@ -314,7 +353,7 @@ struct AntiEntropy: MaintenanceJob {
     mutating func split(_ split: Split, _: inout ReplicaStore, _: inout ShardContext) {
         requests.cancel { _ in true }
         (running, urgent, awaitedSinceNs, turns) = ([], [], [:], ComparisonTurns())
-        lags = split.copyToParts(lags)
+        (lags, refilled) = (split.copyToParts(lags), [])
         catchUp.split(split)
         pairs.all = pairs.all.flatMap { $0.split(split) }.sorted { $0.partition < $1.partition }
     }

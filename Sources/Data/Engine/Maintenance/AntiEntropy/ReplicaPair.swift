@@ -130,8 +130,8 @@ struct ReplicaPair: Sendable {
         isRootUnequal = false
     }
 
-    /// The other one may have missed something.
-    mutating func invalidate(_ nowNs: UInt64) { invalidatedNs = nowNs }
+    /// One of them may have missed something. An exchange of this pass may have begun before.
+    mutating func invalidate(_ nowNs: UInt64) { invalidatedNs = nowNs + 1 }
 
     /// What admins are shown.
     ///

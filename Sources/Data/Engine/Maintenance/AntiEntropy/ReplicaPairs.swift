@@ -55,12 +55,11 @@ struct ReplicaPairs: Sendable {
         }
     }
 
-    /// Earlier comparisons of the partition no longer count. One from this pass of the loop has
-    /// the same time, and is repeated too.
+    /// Comparisons of the partition count again from the next pass of the loop.
     mutating func invalidate(_ partition: PartitionID, _ nowNs: UInt64) {
         for index in indices(of: partition) {
             all[index].invalidate(nowNs)
-            all[index].schedule(byNs: nowNs)
+            all[index].schedule(byNs: nowNs + 1)
         }
     }
 

@@ -1,5 +1,6 @@
 internal import MartletAntiEntropy
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
@@ -28,6 +29,25 @@ struct SegmentGrid: Sendable {
         KeyRange(from: start(of: run[0]), to: start(of: run[run.count - 1] + 1))
     }
 
+    /// The same, or only one `Segments.offset` of a single segment.
+    func range(of run: [Int], offset: Int?) -> KeyRange {
+        guard let offset else { return range(of: run) }
+        return finer(by: Segments.offsetBits - scale)
+            .range(of: [(run[0] >> scale) << Segments.offsetBits | offset])
+    }
+
+    func finer(by bits: Int) -> SegmentGrid {
+        SegmentGrid(partition: partition, partitioning: partitioning, scale: scale + bits)
+    }
+
+    /// Whether a peer's runs of `span` segments are in the partition.
+    func contains(_ nodes: [TreeNode], span: Int) -> Bool {
+        guard scale <= Segments.scaleMax(of: partitioning), nodes.count <= Int(UInt16.max) + 1
+        else { return false }
+        let count = Segments.count(of: partitioning, scale: scale)
+        return nodes.allSatisfy { span > 0 && Int($0.first) + span <= count }
+    }
+
     /// Those segments of a run, which may have thousands, that overlap the range.
     func segments(of run: [Int], in range: KeyRange) -> [Int] {
         let first = segment(of: range.from)
@@ -37,14 +57,36 @@ struct SegmentGrid: Sendable {
         return run.filter { $0 >= first && ($0 < last || $0 == last && hasLast) }
     }
 
-    /// The request that compares these runs of segments, which are of one length.
-    func request(id: UInt64, comparing runs: [Range<Int>], of tree: SumTree) -> PeerMessage {
-        let nodes = runs.map {
-            TreeNode(
-                first: UInt16($0.lowerBound), digest: tree.mark(of: $0, scale: scale, salt: id))
+    /// The request for a step that compares or fetches sums.
+    func request(id: UInt64, for step: Exchange.Step, of tree: SumTree) -> PeerMessage {
+        let request: AntiEntropyRequest
+        switch step {
+        case .compareSums(let runs):
+            let nodes = runs.map {
+                TreeNode(
+                    first: UInt16($0.lowerBound), digest: tree.mark(of: $0, scale: scale, salt: id))
+            }
+            request = .sums(scale: UInt8(scale), span: UInt16(runs[0].count), nodes)
+        case .fetchSums(let runs):
+            let nodes = runs.map {
+                TreeNode(
+                    first: UInt16($0.lowerBound),
+                    digest: UInt64(tree.sum(of: $0, scale: scale).count))
+            }
+            request = .counts(scale: UInt8(scale), span: UInt16(runs[0].count), nodes)
+        case .rest, .compareKeys, .end: fatalError("the step is not about sums")
         }
-        let sums = AntiEntropyRequest.sums(scale: UInt8(scale), span: UInt16(runs[0].count), nodes)
         let position = partitioning.positions(of: partition).lowerBound.rawValue
-        return MaintenanceRequest.antiEntropy(sums).message(id: id, position: position)
+        return MaintenanceRequest.antiEntropy(request).message(id: id, position: position)
+    }
+}
+
+extension Exchange {
+    /// Returns false unless the response answers a step that fetches sums.
+    mutating func note(_ sums: [RunSum], _ tree: SumTree) -> Bool {
+        guard case .fetchSums(let runs) = step, runs.count == sums.count else { return false }
+        noteFetched(
+            sums.map { KeySum(marks: $0.marks, count: $0.count, locator: $0.locator) }, tree)
+        return true
     }
 }

@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
@@ -94,7 +95,11 @@ struct CorruptionRepair: MaintenanceJob {
     ) {
         guard token.family == .objects else { return }
         var findings: [TreeFinding] = []
-        store.trees.each { $0.finishScan(token.number, outcome, into: &findings, &context) }
+        var isOwn = false
+        store.trees.each {
+            isOwn = isOwn || $0.recount?.token == token.number
+            $0.finishScan(token.number, outcome, into: &findings, &context)
+        }
         for finding in findings {
             switch finding {
             case .corruptRecord(let name): Self.report(recordKey: name, &outbox, &context)
@@ -109,8 +114,15 @@ struct CorruptionRepair: MaintenanceJob {
                 if let value = DroppedValue(of: key, object, nowMs: context.ttlClockMs) {
                     store.droppedValues.post(value, &context)
                 }
+            case .expiring(let entry) where context.routing.level >= .sixth:
+                store.expiryIndex.insert(entry, &context)
+            case .expiring(let entry):
+                if entry.dueMs <= context.expiredMs {
+                    outbox.post(.tombstoneGC(.expire(entry.key)), &context)
+                }
             }
         }
+        if isOwn { store.tickTrees(&wakeNs, &context) }
     }
 
     mutating func receive(

@@ -6,72 +6,37 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Fetches the bulk of the partitions that are moving to this node: `Transfer.Stage.seeding`.
-///
-/// Nobody writes to them here yet, so nothing needs merging: a worker ingests the source's SST
-/// files, or builds them from its records. Anti-entropy later brings what was written meanwhile,
-/// what the source lacked and what was not accepted. So a stream may stop anywhere, and only time
-/// is lost.
-///
-/// Invariant: while a worker may add records to a partition, the disk says that its tree is
-/// unknown.
+/// Schedules the streams into this shard: of partitions that are moving to this node
+/// (`Transfer.Stage.seeding`), and of those in which anti-entropy has found most keys missing.
 struct IncomingStreams: Sendable {
-    private struct File: Sendable {
-        let bytes: [UInt8]
-        let range: KeyRange
-        let tally: StreamTally
-    }
-
-    private struct Stream: Sendable {
+    private struct Refill: Sendable {
         let partition: PartitionID
-        /// The batch that marks its tree as unknown.
-        let batch: UInt64
-        /// The record key to request next; nil when nothing more is requested.
-        var next: [UInt8]?
-        /// Selects the source, round robin.
-        var turn: Int
-        /// How many sources in a row could not read it.
-        var failures = 0
-        /// When the next request may be sent; .max while one is in flight.
-        var dueNs: UInt64 = 0
-        /// Received, and not given to a worker yet.
-        var chunks: [PackedRecords] = []
-        /// The same; its keys follow those of `chunks`. Nothing is requested while there is one.
-        var file: File?
-        /// False once a file had something that this node would not store.
-        var acceptsFiles = true
-        /// The token of the worker's task.
-        var ingest: UInt64?
-        /// Of what is stored; nil before the first response.
-        var tally: StreamTally?
-
-        var bytes: Int { chunks.reduce(0) { $0 + $1.bytes.count } }
-
-        /// The next replica is asked for the same chunk, after a pause.
-        mutating func changeSource(_ nowNs: UInt64) {
-            (turn, dueNs) = (turn + 1, nowNs + 20_000_000)
-        }
+        let start: [UInt8]
+        /// The replica that is known to have the keys.
+        let source: NodeNumber
     }
 
-    /// Streams at once: while one waits for the network, others are stored. Each holds at most two
-    /// files' worth of records in memory.
+    /// Streams at once: while one waits for the network, others are stored.
     private static let countMax = 4
 
     private(set) var wakeNs = UInt64.max
+    /// For anti-entropy, whose notices `Rebalance` posts.
+    var endedRefills: [(partition: PartitionID, wasInterrupted: Bool)] = []
     private var epoch: UInt64 = 0
     /// By which partitions are numbered here.
     private var partitioning = Partitioning(count: Partitioning.countMin)
     /// The epoch at which each partition's stage began. Looked up, never iterated.
     private var since: [PartitionID: UInt64] = [:]
     /// The next one last.
-    private var waiting: [PartitionID] = []
-    private var streams: [Stream] = []
-    private var requests = RequestTable<PartitionID>(.stream)
-    /// The batch that stores each finished partition's tree.
+    private var moves: [PartitionID] = []
+    /// Their trees are sealed already, which keeps anti-entropy from sending them key by key.
+    private var refills: [Refill] = []
+    private var streams: [PartitionStream] = []
+    /// By the ID of their stream.
+    private var requests = RequestTable<UInt64>(.stream)
+    /// The batch that stores the tree of each partition that has arrived.
     private var done: [PartitionID: UInt64] = [:]
-    /// Workers' tasks of streams that were cancelled. What they store has to be deleted again.
-    private var orphans: [(token: UInt64, positions: ClosedRange<Position>)] = []
-    private var lastToken: UInt64 = 0
+    private var lastID: UInt64 = 0
 
     func isDone(_ partition: PartitionID) -> Bool { done[partition] != nil }
 
@@ -79,56 +44,68 @@ struct IncomingStreams: Sendable {
         done[partition].map { context.batches.isReached(Hold(batch: $0, isDurable: true)) } ?? false
     }
 
+    mutating func refill(
+        _ partition: PartitionID, from start: [UInt8], source: NodeNumber,
+        _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) {
+        if epoch != context.routing.epoch { follow(restarts: false, &store, &context) }
+        store.seal(partition, &context)
+        refills.append(Refill(partition: partition, start: start, source: source))
+    }
+
     /// - Parameter restarts: whether nothing that was fetched so far counts.
     mutating func follow(restarts: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext)
     {
-        epoch = context.routing.epoch
-        let own = context.routing.transfers.filter {
-            $0.stage == .seeding && $0.newcomer == context.routing.node
+        let routing = context.routing
+        let own = routing.transfers.filter {
+            $0.stage == .seeding && $0.newcomer == routing.node
                 && context.isOfThisShard($0.partition)
         }
         let current = Dictionary(uniqueKeysWithValues: own.map { ($0.partition, $0.since) })
-        let former = exchange(&since, with: current)
-        func isOver(_ partition: PartitionID) -> Bool {
-            restarts || current[partition] != former[partition]
+        let (former, earlier) = (exchange(&since, with: current), partitioning)
+        (epoch, partitioning) = (routing.epoch, routing.partitioning)
+        func isOver(_ purpose: PartitionStream.Purpose, _ partition: PartitionID) -> Bool {
+            guard !restarts else { return true }
+            return purpose == .move
+                ? current[partition] != former[partition]
+                : routing.transfer(of: partition) != nil || !routing.holds(partition)
         }
-        let ended = streams.filter { isOver($0.partition) }
-        streams.removeAll { isOver($0.partition) }
-        requests.cancel(where: isOver)
-        let over = ended.map(\.partition) + done.keys.sorted().filter(isOver)
+        var over = done.keys.sorted().filter { isOver(.move, $0) }
         for partition in over { done[partition] = nil }
-        for stream in ended {
-            guard let token = stream.ingest else { continue }
-            orphans.append((token, partitioning.positions(of: stream.partition)))
+        for (index, stream) in streams.enumerated()
+        where !stream.isCancelled && isOver(stream.purpose, stream.partition) {
+            streams[index].cancel(&context)
+            requests.cancel { $0 == stream.id }
+            if stream.purpose == .move { over.append(stream.partition) }
         }
         // A partition that this node holds by now is complete, or was cleared when it got it.
-        let parts = over.flatMap {
-            context.routing.partitioning.partitions(of: partitioning.positions(of: $0))
+        let parts = over.flatMap { routing.partitioning.parts(of: $0, in: earlier) }
+        store.clear(parts.filter { !routing.holds($0) }, &context)
+        for refill in refills where isOver(.refill, refill.partition) {
+            let parts = partitioning.parts(of: refill.partition, in: earlier)
+            store.unseal(parts, isCounted: true, &context)
+            endedRefills += parts.map { ($0, true) }
         }
-        store.clear(parts.filter { !context.routing.holds($0) }, &context)
-        partitioning = context.routing.partitioning
-        sealOrphans(&store.trees, &context.batches)
+        refills.removeAll { isOver(.refill, $0.partition) }
+        removeEnded(&store, &context)
         let left = own.map(\.partition).reversed().filter { partition in
-            done[partition] == nil && !streams.contains { $0.partition == partition }
+            done[partition] == nil
+                && !streams.contains { !$0.isCancelled && $0.partition == partition }
         }
         // Partitions that have lost a replica go first.
-        let routing = context.routing
         func isUrgent(_ partition: PartitionID) -> Bool {
             routing.primaries(of: partition).contains(where: routing.isLost)
         }
-        waiting = left.filter { !isUrgent($0) } + left.filter(isUrgent)
-    }
-
-    private func sealOrphans(_ trees: inout Forest, _ batches: inout Batches) {
-        for partition in orphans.flatMap({ partitioning.partitions(of: $0.positions) }) {
-            trees.each { $0.seal(partition) }
-            batches.noteStore()
-        }
+        moves = left.filter { !isUrgent($0) } + left.filter(isUrgent)
     }
 
     mutating func tick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         wakeNs = .max
-        if epoch != context.routing.epoch { follow(restarts: false, &store, &context) }
+        store.liftFences(&context)
+        if context.mayStoreStreams, epoch != context.routing.epoch {
+            follow(restarts: false, &store, &context)
+        }
         let nowNs = context.now.monotonicNs
         for entry in requests.expire(nowNs) {
             streams[index(of: entry.pending)].changeSource(nowNs)
@@ -137,55 +114,82 @@ struct IncomingStreams: Sendable {
     }
 
     private mutating func advance(_ store: inout ReplicaStore, _ context: inout ShardContext) {
-        for index in streams.indices.reversed() { ingest(index, &store, &context) }
-        guard !context.routing.isPaused, context.space.allows(.bulkCopy) else { return }
-        while streams.count < Self.countMax, orphans.isEmpty, let partition = waiting.popLast() {
-            store.clear([partition], &context)
-            store.trees.each { $0.seal(partition) }
+        for index in streams.indices { streams[index].append(&store, &context) }
+        removeEnded(&store, &context)
+        guard context.mayStoreStreams else { return }
+        let mayMove = !context.routing.isPaused && context.space.allows(.bulkCopy)
+        // The worker of a cancelled stream may still add records to a partition that is due again.
+        while streams.count < Self.countMax, !streams.contains(where: \.isCancelled),
+            let stream = begin(mayMove: mayMove, &store, &context)
+        {
             context.syncSoon()
-            let start = RecordKey.first(at: partitioning.positions(of: partition).lowerBound)
-            streams.append(
-                Stream(
-                    partition: partition, batch: context.batches.open,
-                    next: context.settings.streamBytes > 0 ? start : nil, turn: partition.index))
+            streams.append(stream)
         }
-        for index in streams.indices { request(index, &context) }
+        for index in streams.indices where mayMove || streams[index].purpose == .refill {
+            guard let (node, start) = streams[index].request(&wakeNs, context) else { continue }
+            let stream = streams[index]
+            let deadlineNs = context.now.monotonicNs + AntiEntropy.timeoutNs
+            let message = MaintenanceRequest.stream(from: start).message(
+                id: requests.issue(stream.id, to: [node], deadlineNs: deadlineNs),
+                position: stream.positions.lowerBound.rawValue)
+            let view = context.routing.repairView(of: stream.partition)
+            context.effects.append(.send(node, message, by: view, after: .none))
+        }
     }
 
-    // MARK: Fetching
+    /// Refills go first: their partitions lack a replica already.
+    private mutating func begin(
+        mayMove: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext
+    )
+        -> PartitionStream?
+    {
+        if !refills.isEmpty {
+            let refill = refills.removeFirst()
+            let sources = PartitionStream.sources(of: refill.partition, context.routing)
+            lastID += 1
+            return PartitionStream(
+                id: lastID, .refill, of: refill.partition, from: refill.start,
+                turn: sources.firstIndex(of: refill.source) ?? 0, context)
+        }
+        guard mayMove, let partition = moves.popLast() else { return nil }
+        store.clear([partition], &context)
+        store.seal(partition, &context)
+        let start = RecordKey.first(at: partitioning.positions(of: partition).lowerBound)
+        lastID += 1
+        return PartitionStream(
+            id: lastID, .move, of: partition, from: context.settings.streamBytes > 0 ? start : nil,
+            turn: partition.index, context)
+    }
 
-    private func index(of partition: PartitionID) -> Int {
-        guard let index = streams.firstIndex(where: { $0.partition == partition }) else {
-            fatalError("a request has outlived its stream")
+    private mutating func removeEnded(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        for (index, stream) in streams.enumerated().reversed()
+        where stream.isOver && !store.ingestions.isFenced(stream.id) {
+            streams.remove(at: index)
+            requests.cancel { $0 == stream.id }
+            store.ingestions.end(stream.id)
+            // After a deletion, anti-entropy may have sealed a part anew.
+            let parts = context.routing.partitioning.partitions(of: stream.positions).filter {
+                part in
+                !refills.contains { $0.partition == part }
+            }
+            store.unseal(parts, isCounted: stream.isCounted, &context)
+            if stream.purpose == .refill {
+                endedRefills += parts.map { ($0, stream.wasInterrupted) }
+            } else if !stream.isCancelled {
+                context.batches.noteStore()
+                context.syncSoon()
+                done[stream.partition] = context.batches.open
+            }
+        }
+    }
+
+    // MARK: Events
+
+    private func index(of id: UInt64) -> Int {
+        guard let index = streams.firstIndex(where: { $0.id == id }) else {
+            fatalError("a request or a task has outlived its stream")
         }
         return index
-    }
-
-    /// Requests the next chunk, if one is due and there is room for it.
-    private mutating func request(_ index: Int, _ context: inout ShardContext) {
-        let (stream, nowNs) = (streams[index], context.now.monotonicNs)
-        guard let next = stream.next, stream.dueNs <= nowNs,
-            stream.file == nil, stream.bytes < context.settings.streamBytes
-        else { return }
-        // Only replicas that have all the keys that this node is to get.
-        let (partition, routing) = (stream.partition, context.routing)
-        let depth = routing.depth(of: partition, with: routing.node)
-        let sources = routing.primaries(of: partition).filter {
-            !routing.isLost($0) && routing.depth(of: partition, with: $0) == depth
-        }
-        guard stream.failures < sources.count else { return streams[index].next = nil }
-        var reachable = sources.filter(routing.canReach)
-        // The WAN is used once each source in this region has failed.
-        let near = reachable.filter { !routing.regions.isRemote($0) }
-        if stream.failures < near.count { reachable = near }
-        guard !reachable.isEmpty, context.mayWorkInBackground(orWakeAt: &wakeNs) else { return }
-        let node = reachable[stream.turn % reachable.count]
-        let id = requests.issue(partition, to: [node], deadlineNs: nowNs + AntiEntropy.timeoutNs)
-        streams[index].dueNs = .max
-        let message = MaintenanceRequest.stream(from: next, acceptsFile: stream.acceptsFiles)
-            .message(id: id, position: partitioning.positions(of: partition).lowerBound.rawValue)
-        context.effects.append(
-            .send(node, message, by: routing.repairView(of: partition), after: .none))
     }
 
     mutating func noteLost(_ node: NodeNumber, _ nowNs: UInt64) {
@@ -197,120 +201,23 @@ struct IncomingStreams: Sendable {
     ) {
         // Late or duplicate.
         guard let entry = requests.accept(response.id, from: response.node) else { return }
-        let index = index(of: entry.pending)
-        guard let requested = streams[index].next else { fatalError("no chunk was requested") }
-        guard let chunk = StreamResponse(response.message),
-            chunk.next.map({ requested.lexicographicallyPrecedes($0) }) ?? true
-        else {
-            let refusal = response.message.refusal
-            if refusal != .epoch, refusal != .overloaded { streams[index].failures += 1 }
-            return streams[index].changeSource(context.now.monotonicNs)
-        }
-        do {
-            try keep(chunk, from: requested, index, &context)
-        } catch {
-            // Of plain records, those that are acceptable can be stored.
-            if !exchange(&streams[index].acceptsFiles, with: false) { streams[index].failures += 1 }
-            return streams[index].changeSource(context.now.monotonicNs)
-        }
-        (streams[index].next, streams[index].dueNs, streams[index].failures) = (chunk.next, 0, 0)
-        if streams[index].tally == nil {
-            let scale = min(
-                Int(chunk.scale), context.settings.treeScaleMax, Segments.scaleMax(of: partitioning)
-            )
-            streams[index].tally = StreamTally(of: entry.pending, scale: scale, context)
-        }
+        streams[index(of: entry.pending)].receive(response.message, &store, &context)
         advance(&store, &context)
     }
 
-    private mutating func keep(
-        _ chunk: StreamResponse, from start: [UInt8], _ index: Int, _ context: inout ShardContext
-    ) throws(DecodingError) {
-        switch chunk.contents {
-        case .records(let bytes):
-            let records = try PackedRecords(bytes)
-            context.pacer.noteStreamed(bytes: bytes.count, records: records.count)
-            if records.count > 0 { streams[index].chunks.append(records) }
-        case .file(let bytes, let summary):
-            let partition = streams[index].partition
-            let tally = try StreamTally(
-                summary: summary, of: partition, scale: Int(chunk.scale), context)
-            var end = RecordKey.end(of: partitioning.positions(of: partition).upperBound)
-            if let next = chunk.next, next.lexicographicallyPrecedes(end) { end = next }
-            context.pacer.noteStreamed(bytes: bytes.count, records: 0)
-            streams[index].file = File(
-                bytes: bytes, range: KeyRange(from: start, to: end), tally: tally)
-        }
-    }
-
-    // MARK: Storing
-
-    /// Gives a worker the next file, or the chunks once they fill one, and finishes a stream that
-    /// has no more.
-    private mutating func ingest(
-        _ index: Int, _ store: inout ReplicaStore, _ context: inout ShardContext
-    ) {
-        let stream = streams[index]
-        guard stream.ingest == nil,
-            stream.next == nil || stream.file != nil || stream.bytes >= context.settings.streamBytes
-        else { return }
-        let token = lastToken + 1
-        let work: BulkWork
-        if var tally = stream.tally, !stream.chunks.isEmpty {
-            streams[index].chunks = []
-            tally.stampLimit = context.clock.stampLimit(context.now)
-            work = .load(Loading(token: token, chunks: stream.chunks, tally: tally))
-        } else if var tally = stream.tally, let file = streams[index].file.take() {
-            tally.add(file.tally)
-            work = .loadFile(
-                FileLoading(
-                    token: token, file: file.bytes, start: file.range.from, end: file.range.to,
-                    tally: tally))
-        } else {
-            return finish(index, &store, &context)
-        }
-        (lastToken, streams[index].ingest) = (token, token)
-        let hold = context.batches.left(of: Hold(batch: stream.batch, isDurable: true))
-        context.effects.append(.bulk(work, after: hold))
-    }
-
-    /// - Parameter tally: nil if the records were not stored, or not all of them.
-    mutating func finishIngest(
-        _ token: UInt64, _ tally: StreamTally?, _ store: inout ReplicaStore,
+    mutating func finishAppending(
+        to id: UInt64, _ tally: StreamTally?, isFinished: Bool, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) {
-        if let index = orphans.firstIndex(where: { $0.token == token }) {
-            // If this node gets writes for the partition by now, it has not been compared yet.
-            let parts = partitioning.partitions(of: orphans.remove(at: index).positions)
-            store.clear(parts, isInUse: true, &context)
-            sealOrphans(&store.trees, &context.batches)
-        } else if let index = streams.firstIndex(where: { $0.ingest == token }) {
-            (streams[index].ingest, streams[index].tally) = (nil, tally)
-            if tally == nil {
-                // Anti-entropy takes over, and can handle a full disk.
-                store.clear([streams[index].partition], &context)
-                finish(index, &store, &context)
-            }
-        } else {
-            fatalError("a worker has stored records that no stream gave it")
-        }
+        streams[index(of: id)].finishAppending(tally, isFinished: isFinished, &store, &context)
         advance(&store, &context)
     }
 
-    private mutating func finish(
-        _ index: Int, _ store: inout ReplicaStore, _ context: inout ShardContext
+    mutating func finishIngesting(
+        of id: UInt64, _ tally: StreamTally?, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
-        let stream = streams.remove(at: index)
-        requests.cancel { $0 == stream.partition }
-        var tree = stream.tally?.tree
-        if injected(.seedsWithoutTree) { tree = nil }
-        store.trees.set(tree ?? SumTree(isKnown: true), of: stream.partition)
-        if let tally = stream.tally {
-            _ = context.clock.accepts(tally.latestStamp, context.now)
-            for census in [nil, tally.census] { store.recount(stream.partition, census, &context) }
-        }
-        context.batches.noteStore()
-        context.syncSoon()
-        done[stream.partition] = context.batches.open
+        streams[index(of: id)].finishIngesting(tally, &store, &context)
+        advance(&store, &context)
     }
 }

@@ -14,6 +14,8 @@ struct Rebalance: MaintenanceJob {
     enum Notice: Sendable {
         /// A replica has reported its purge watermark, and this one is not behind a purge.
         case watermarkReported(PartitionID, WatermarkResponse, by: NodeNumber)
+        /// This replica lacks most of the source's keys from this record key on.
+        case refill(PartitionID, from: [UInt8], source: NodeNumber)
     }
 
     var outbox = Outbox<MaintenanceNotice>()
@@ -90,13 +92,18 @@ struct Rebalance: MaintenanceJob {
     mutating func finishTick(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         store.sweepMemory(&context)
         source.tick(&context)
-        // Nothing is dropped before a majority has confirmed the topology: a corrupt disk may have
-        // brought back an older one.
-        guard context.confirmation.isConfirmed, context.routing.unverified.topologyState == .current
-        else { return }
-        store.dropUnownedPartitions(&context)
+        if context.mayStoreStreams { store.dropUnownedPartitions(&context) }
         incoming.tick(&store, &context)
-        cleanup.tick(&store, &context)
+        postEndedRefills(&context)
+        if context.mayStoreStreams { cleanup.tick(&store, &context) }
+    }
+
+    private mutating func postEndedRefills(_ context: inout ShardContext) {
+        // A split in between leaves the number of some other partition, which is harmless.
+        for (partition, wasInterrupted) in exchange(&incoming.endedRefills, with: []) {
+            outbox.post(
+                .antiEntropy(.refillEnded(partition, wasInterrupted: wasInterrupted)), &context)
+        }
     }
 
     // MARK: Topology changes
@@ -130,9 +137,9 @@ struct Rebalance: MaintenanceJob {
     // MARK: Other events
 
     mutating func serve(
-        streamFrom start: [UInt8], acceptsFile: Bool, _ requester: PeerRequester, _ trees: Forest,
+        streamFrom start: [UInt8], _ requester: PeerRequester, _ trees: Forest,
         _ context: inout ShardContext
-    ) { source.serve(from: start, acceptsFile: acceptsFile, requester, trees, &context) }
+    ) { source.serve(from: start, requester, trees, &context) }
 
     mutating func receive(
         _ response: PeerResponse, _ store: inout ReplicaStore, _ context: inout ShardContext
@@ -142,6 +149,8 @@ struct Rebalance: MaintenanceJob {
         _ notice: Notice, _ store: inout ReplicaStore, _ context: inout ShardContext
     ) {
         switch notice {
+        case .refill(let partition, let start, let source):
+            incoming.refill(partition, from: start, source: source, &store, &context)
         case .watermarkReported(let partition, let response, let node):
             // Only a move that this node verifies takes over watermarks. One from the future would
             // stop this node's own writes.
@@ -162,7 +171,10 @@ struct Rebalance: MaintenanceJob {
         switch result {
         case .packed(let token, let chunk, let next):
             source.finish(token, chunk, next: next, &context)
-        case .loaded(let token, let tally): incoming.finishIngest(token, tally, &store, &context)
+        case .appended(let stream, let tally, let isFinished):
+            incoming.finishAppending(to: stream, tally, isFinished: isFinished, &store, &context)
+        case .ingested(let stream, let tally):
+            incoming.finishIngesting(of: stream, tally, &store, &context)
         case .assembled, .prefetched, .copyStep, .precomputed, .indexed, .released:
             fatalError("a load has been reported to a stream")
         }

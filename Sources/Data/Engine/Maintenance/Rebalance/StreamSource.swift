@@ -6,19 +6,14 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// Streams a partition to the node that is receiving it, one chunk for each request.
+/// Streams a partition to a new replica, or to one that lacks most of it, one chunk a request.
 ///
 /// Nothing is kept between requests. Each says where to continue, so any replica can serve it.
-///
-/// A shard without clients sends SST files, which the receiver ingests as they are. So the sources
-/// share the work on each record, and one receiver can keep up with many. A shard with clients
-/// sends small chunks of plain records, and leaves that work to the receiver.
 struct StreamSource: Sendable {
     private struct Chunk: Sendable {
         let requester: PeerRequester
         let range: KeyRange
-        /// An empty tally if the requester accepts a file; otherwise nil.
-        let fileTally: StreamTally?
+
         let share: KeyShare?
         let scale: Int
         /// When the requester stops waiting.
@@ -39,15 +34,18 @@ struct StreamSource: Sendable {
 
     /// Sends the next records from `start` on, if this replica can vouch for them.
     mutating func serve(
-        from start: [UInt8], acceptsFile: Bool, _ requester: PeerRequester, _ trees: Forest,
+        from start: [UInt8], _ requester: PeerRequester, _ trees: Forest,
         _ context: inout ShardContext
     ) {
         let routing = context.routing
         let partition = routing.partitioning.partition(of: RecordKey.position(of: start))
-        let transfer = routing.transfer(of: partition)
+        let isReceiver =
+            routing.transfer(of: partition).map {
+                $0.stage == .seeding && $0.newcomer == requester.node
+            }
+            ?? routing.primaries(of: partition).contains(requester.node)
         guard routing.acceptsRepair(requester.header, of: partition),
-            context.isOfThisShard(partition), transfer?.stage == .seeding,
-            transfer?.newcomer == requester.node, routing.holds(partition)
+            context.isOfThisShard(partition), isReceiver, routing.holds(partition)
         else { return requester.refuse(.epoch, &context) }
         if routing.unverified.contains(partition) { return requester.refuse(.unreadable, &context) }
         guard chunks.count < Self.countMax, !context.confirmation.mayBeBehindPurge(partition) else {
@@ -58,7 +56,7 @@ struct StreamSource: Sendable {
         chunks.append(
             Chunk(
                 requester: requester, range: KeyRange(from: start, to: end),
-                fileTally: acceptsFile ? StreamTally(of: partition, scale: scale, context) : nil,
+
                 share: routing.share(of: partition, with: requester.node), scale: scale,
                 deadlineNs: context.now.monotonicNs + AntiEntropy.timeoutNs))
         pack(&context)
@@ -74,16 +72,15 @@ struct StreamSource: Sendable {
     private mutating func pack(_ context: inout ShardContext) {
         while let index = chunks.firstIndex(where: { $0.token == nil }),
             chunks.count(where: { $0.token != nil }) < Self.packingsMax,
-            context.mayWorkInBackground(orWakeAt: &wakeNs)
+            context.mayStream(orWakeAt: &wakeNs)
         {
             lastToken += 1
             chunks[index].token = lastToken
-            let (chunk, fileBytes) = (chunks[index], context.settings.streamBytes)
-            let fileTally = context.pacer.allowsFile(of: fileBytes) ? chunk.fileTally : nil
-            let bytesMax = fileTally == nil ? min(context.pacer.chunkBytes, fileBytes) : fileBytes
+            let chunk = chunks[index]
+            let bytesMax = min(context.pacer.chunkBytes, context.settings.streamBytes)
             var packing = Packing(
                 token: lastToken, start: chunk.range.from, end: chunk.range.to,
-                bytesMax: max(1, bytesMax), share: chunk.share, fileTally: fileTally)
+                bytesMax: max(1, bytesMax), share: chunk.share)
             packing.pages = context.settings.pageStorage.map {
                 PageCache($0, sizeMax: 0, limits: context.settings.pageLimits)
             }
@@ -93,7 +90,7 @@ struct StreamSource: Sendable {
 
     /// - Parameter packed: nil if the records could not be read.
     mutating func finish(
-        _ token: UInt64, _ packed: PackedChunk?, next: [UInt8]?, _ context: inout ShardContext
+        _ token: UInt64, _ packed: PackedRecords?, next: [UInt8]?, _ context: inout ShardContext
     ) {
         guard let index = chunks.firstIndex(where: { $0.token == token }) else {
             fatalError("a worker has packed a chunk that nobody asked for")
@@ -101,11 +98,11 @@ struct StreamSource: Sendable {
         let chunk = chunks.remove(at: index)
         defer { pack(&context) }
         guard let packed else { return chunk.requester.refuse(.unreadable, &context) }
-        context.pacer.noteStreamed(bytes: packed.payloadSize, records: packed.recordCount)
-        context.counters.keysStreamed += UInt64(packed.recordCount)
+        context.pacer.noteStreamed(bytes: packed.payloadSize, nowNs: context.now.monotonicNs)
+        context.counters.keysStreamed += UInt64(packed.count)
         context.counters.bytesStreamed += UInt64(packed.payloadSize)
-        if case .file = packed.contents { context.counters.filesStreamed += 1 }
+
         chunk.requester.respond(
-            StreamResponse(packed.contents, next: next, scale: UInt8(chunk.scale)), &context)
+            StreamResponse(packed.bytes, next: next, scale: UInt8(chunk.scale)), &context)
     }
 }

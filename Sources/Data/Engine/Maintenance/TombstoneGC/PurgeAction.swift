@@ -9,7 +9,7 @@ enum PurgeAction: Sendable {
     case poll(PurgeRequest, [NodeNumber])
     /// Have anti-entropy compare the partition now.
     case compareTrees
-    case compareSums(with: NodeNumber, SegmentGrid, [Range<Int>], SumTree)
+    case compareSums(with: NodeNumber, SegmentGrid, Exchange.Step, SumTree)
     case compareKeys(with: NodeNumber, PurgeComparison.Part, [Record])
     case push(to: NodeNumber, PurgeComparison.Part, [HandoffEntry])
     case cancelComparison(with: NodeNumber)

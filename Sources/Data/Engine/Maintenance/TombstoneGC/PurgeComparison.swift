@@ -65,7 +65,8 @@ struct PurgeComparison: Sendable {
         share = context.routing.share(of: partition, with: peer)
         corruptRecords = context.counters.corruptRecords
         exchange = Exchange(
-            segmentCount: Segments.count(of: context.routing.partitioning), isRootUnequal: false)
+            segmentCount: Segments.count(of: context.routing.partitioning), isRootUnequal: false,
+            thresholds: context.exchangeThresholds(mayStream: false))
         progressNs = context.now.monotonicNs
     }
 
@@ -92,12 +93,15 @@ struct PurgeComparison: Sendable {
                 partition: partition, partitioning: context.routing.partitioning,
                 scale: exchange.scale)
             switch exchange.step {
-            case .compareSums(let runs):
+            case .compareSums, .fetchSums:
                 isAwaitingSums = true
-                return [.compareSums(with: peer, grid, runs, tree)]
+                return [.compareSums(with: peer, grid, exchange.step, tree)]
             case .compareKeys(let run):
                 let last = run[run.count - 1]
-                parts.append(Part(grid: grid, keys: grid.range(of: run), lastSegment: last))
+                parts.append(
+                    Part(
+                        grid: grid, keys: grid.range(of: run, offset: exchange.offset),
+                        lastSegment: last))
                 exchange.noteKeys(tree)
             case .rest, .end: break
             }
@@ -123,6 +127,12 @@ struct PurgeComparison: Sendable {
         throws(PurgeBlocker) -> [PurgeAction]
     {
         switch (step, AntiEntropyResponse(response.message)) {
+        case (.sums, .sums(let sums)):
+            guard let tree = trees[partition, share], exchange.note(sums, tree) else {
+                throw PurgeBlocker(response)
+            }
+            (isAwaitingSums, progressNs) = (false, nowNs)
+            return []
         case (.sums, .differing(let indices)):
             guard let tree = trees[partition, share] else { throw PurgeBlocker(response) }
             (isAwaitingSums, progressNs) = (false, nowNs)

@@ -44,10 +44,10 @@ struct PurgeDeletion: Sendable {
     }
 
     /// What may be sent and read now.
-    mutating func proceed(_ trees: Trees) -> [PurgeAction] {
+    mutating func proceed(_ trees: Trees, _ context: ShardContext) -> [PurgeAction] {
         var range: KeyRange?
         if reading == nil, let from = cursor {
-            range = nextRange(from: from, trees)
+            range = nextRange(from: from, trees, context)
             if range == nil { cursor = nil }
         }
         var actions: [PurgeAction] = []
@@ -79,8 +79,16 @@ struct PurgeDeletion: Sendable {
     }
 
     /// The next records that may have something to purge; nil if there are none.
-    private func nextRange(from: [UInt8], _ trees: Trees) -> KeyRange? {
-        guard readsAll else { return trees.tombstones(of: replicas.partition, from: from) }
+    private func nextRange(from: [UInt8], _ trees: Trees, _ context: ShardContext) -> KeyRange? {
+        guard readsAll else {
+            guard let tree = trees[replicas.partition] else { return nil }
+            let grid = SegmentGrid(
+                partition: replicas.partition, partitioning: context.routing.partitioning,
+                scale: tree.scale)
+            let leafKeysMax = context.settings.exchangeThresholds.leafKeys
+            return TombstoneRanges(tree: tree, grid: grid, leafKeysMax: leafKeysMax).next(
+                from: from)
+        }
         let end = RecordKey.end(of: replicas.positions.upperBound)
         return from.lexicographicallyPrecedes(end) ? KeyRange(from: from, to: end) : nil
     }

@@ -301,7 +301,7 @@ struct PurgeRound: Sendable {
     mutating func proceed(_ trees: Forest, _ context: ShardContext) throws(PurgeBlocker)
         -> [PurgeAction]
     {
-        var actions = deletion?.proceed(trees.whole) ?? []
+        var actions = deletion?.proceed(trees.whole, context) ?? []
         for index in comparisons.indices {
             actions += try comparisons[index].proceed(trees, context)
         }

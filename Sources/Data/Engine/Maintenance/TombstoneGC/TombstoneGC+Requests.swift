@@ -47,8 +47,8 @@ extension TombstoneGC {
                 postLocalResponses(&context)
             case .compareTrees:
                 outbox.post(.antiEntropy(.compare(partition, sinceNs: nowNs)), &context)
-            case .compareSums(let peer, let grid, let runs, let tree):
-                let message = grid.request(id: id, comparing: runs, of: tree)
+            case .compareSums(let peer, let grid, let step, let tree):
+                let message = grid.request(id: id, for: step, of: tree)
                 send(message, .comparison(with: peer, .sums), to: [peer])
             case .compareKeys(let peer, let part, let records):
                 let digested = DigestedRecords(

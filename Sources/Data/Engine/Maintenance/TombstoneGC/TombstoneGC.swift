@@ -298,7 +298,7 @@ struct TombstoneGC: MaintenanceJob {
         case .departedActorsFound(let partition):
             departedSinceNs[partition] = departedSinceNs[partition] ?? context.now.monotonicNs
         case .expire(let key):
-            // The partition may have moved away since the sweeper read the key.
+            // The partition may have moved away since the key was read.
             guard context.routing.holds(key) else { return }
             if let handle = store.peek(key) { return store.expire(handle: handle, &context) }
             // Without room for the load, a later sweep finds the key again.

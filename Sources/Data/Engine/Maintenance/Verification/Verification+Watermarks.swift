@@ -229,7 +229,8 @@ extension PeerMessage {
         // They are all of one partition.
         case .handoff(let id, let entries): (id, entries.first?.key.position ?? 0)
         case .tree(let id, .tombstones(let position, _)), .tree(let id, .purge(let position, _, _)),
-            .tree(let id, .keys(let position, _, _, _, _, _)):
+            .tree(let id, .keys(let position, _, _, _, _, _)),
+            .tree(let id, .records(let position, _)):
             (id, position)
         // A forwarded command is refused later, once it is known whether it is a duplicate.
         case .forward, .unlock, .chosen, .intent, .probe, .shown, .outbid, .tree, .hint,

@@ -1,7 +1,7 @@
-internal import MartletAntiEntropy
+public import MartletAntiEntropy
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletMembership
+public import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
@@ -111,10 +111,6 @@ struct Forest: Sendable {
         }
     }
 
-    /// Sets the tree of all keys. The per-share trees must be recounted, unless it is empty.
-    mutating func set(_ tree: SumTree, of partition: PartitionID) {
-        each { $0.set($0.share == nil || tree.total.count == 0 ? tree : nil, of: partition) }
-    }
 }
 
 extension [Record] {
@@ -136,6 +132,8 @@ enum TreeFinding: Sendable {
     case departedActors(PartitionID)
     /// A value was dropped as expired, perhaps too early.
     case droppedValue(ObjectKey, Object)
+    /// The key has expired, or the expiry index may lack it.
+    case expiring(ExpiryEntry)
 }
 
 extension ReplicaStore {
@@ -143,4 +141,8 @@ extension ReplicaStore {
     mutating func tickTrees(_ wakeNs: inout UInt64, _ context: inout ShardContext) {
         trees.each { $0.tick(&wakeNs, &scans, &context) }
     }
+}
+
+extension TreeLog.Format {
+    public init(_ level: FeatureLevel) { self = level >= .sixth ? .level6 : .level5 }
 }

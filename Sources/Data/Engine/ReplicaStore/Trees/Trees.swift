@@ -2,6 +2,7 @@ internal import MartletAntiEntropy
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
@@ -19,9 +20,6 @@ struct Trees: Sendable {
     /// The backoff between suspicions doubles, up to this fraction of the scrub period.
     private static let backoffNsMin: UInt64 = 10_000_000_000
     private static let backoffDivisor: UInt64 = 32
-    /// Bounds of a tombstone scan: its leaves, and the keys between two leaves with tombstones.
-    private static let runLeavesMax = 1024
-    private static let betweenMax = 64
     /// Lower log numbers are reserved for startup.
     static let numbersStart: UInt64 = 1 << 20
 
@@ -39,6 +37,8 @@ struct Trees: Sendable {
     private var whole: [PartitionID] = []
     /// Partitions whose purge watermarks are to be logged.
     private var moved: [PartitionID] = []
+    /// The same for censuses; some more than once.
+    private var recounted: [PartitionID] = []
     private var lastNumber = Self.numbersStart
     private var loggedBytes = 0
     /// The running checkpoint: the next index of `own`, its first log number, and its size so far.
@@ -49,8 +49,9 @@ struct Trees: Sendable {
     /// Whether a record was repaired that the running count may have read already.
     private var mustRecount = false
     private var uncounted: [PartitionID] = []
-    /// The index in `own` and the time of the next scrub.
-    private var nextScrub: (place: Int, atNs: UInt64) = (0, 0)
+    /// Whether some partition's census may not be exact.
+    private var mayLackCensus = false
+    private var schedule = ScrubSchedule()
     /// An index in `own`.
     private var nextRefinement = 0
     /// Partitions whose difference from a replica may be due to a wrong tree.
@@ -74,11 +75,26 @@ struct Trees: Sendable {
         self.partitioning = partitioning
         self.loop = loop
         own = partitioning.all.filter { partitioning.shard(of: $0, among: loops) == loop }
-        trees = Array(repeating: SumTree(isKnown: true), count: partitioning.count)
+        trees = Array(repeating: empty, count: partitioning.count)
+    }
+
+    private var empty: SumTree {
+        var tree = SumTree(isKnown: true)
+        if share == nil { tree.census = KeyCensus(isExact: true) }
+        return tree
     }
 
     mutating func start(with found: [SumTree]) {
-        for partition in own { trees[partition.index] = found[partition.index] }
+        for partition in own {
+            var tree = found[partition.index]
+            if share == nil, tree.census == nil, tree.isKnown {
+                // Until it is counted, all keys are taken for those of database 0.
+                tree.census = KeyCensus(isExact: tree.total.count == 0)
+                if tree.total.values > 0 { tree.census?.add(tree.total.values, in: .zero) }
+            }
+            trees[partition.index] = tree
+        }
+        mayLackCensus = share == nil
         uncounted = own.filter { !trees[$0.index].isKnown }
     }
 
@@ -117,7 +133,8 @@ struct Trees: Sendable {
         sealed = Set(split.parts(of: Array(sealed)))
         lossy = Set(split.parts(of: Array(lossy)))
         (backoffs, lastScrubs) = (split.copyToParts(backoffs), split.copyToParts(lastScrubs))
-        nextScrub.place *= split.partCount
+        (recounted, mayLackCensus) = (split.parts(of: recounted), share == nil)
+        schedule.split(split)
     }
 
     /// Nil while the tree is unknown.
@@ -133,37 +150,7 @@ struct Trees: Sendable {
     /// The tree even if it is unknown: good enough to estimate where the keys are.
     func estimate(of partition: PartitionID) -> SumTree { trees[partition.index] }
 
-    /// The next range of segments with tombstones, starting at a record key; nil if there is none.
-    func tombstones(of partition: PartitionID, from: [UInt8]) -> KeyRange? {
-        let last = partitioning.positions(of: partition).upperBound
-        guard let tree = self[partition], !tree.leaves.isEmpty,
-            from.lexicographicallyPrecedes(RecordKey.end(of: last))
-        else { return nil }
-        let first = Segments.index(
-            of: RecordKey.position(of: from), partitioning, scale: tree.scale)
-        let leaves = tree.leaves[first...]
-        guard let start = leaves.firstIndex(where: { $0.tombstones > 0 }) else { return nil }
-        // Reading a few keys in between is cheaper than another scan.
-        var (end, between) = (start + 1, 0)
-        for leaf in end..<min(leaves.endIndex, start + Self.runLeavesMax) {
-            if leaves[leaf].tombstones > 0 {
-                (end, between) = (leaf + 1, 0)
-            } else {
-                between += Int(leaves[leaf].count)
-                if between > Self.betweenMax { break }
-            }
-        }
-        return KeyRange(
-            from: start == first ? from : name(of: start, partition),
-            to: end == leaves.endIndex ? RecordKey.end(of: last) : name(of: end, partition))
-    }
-
-    /// The first record key of a leaf.
-    private func name(of leaf: Int, _ partition: PartitionID) -> [UInt8] {
-        let scale = trees[partition.index].scale
-        return RecordKey.first(
-            at: Segments.start(of: leaf, partition, partitioning, scale: scale))
-    }
+    func isSealed(_ partition: PartitionID) -> Bool { sealed.contains(partition) }
 
     /// Deleted and expired keys, according to the trees.
     var tombstoneCount: Int {
@@ -191,12 +178,33 @@ struct Trees: Sendable {
         let scale = trees[partition.index].scale
         let leaf = Segments.index(of: position, partitioning, scale: scale)
         let count = Segments.count(of: partitioning, scale: scale)
-        trees[partition.index].replace(old, with: new, in: leaf, of: count)
+        trees[partition.index].replace(old, with: new, at: position, in: leaf, of: count)
         touched.append((partition, leaf))
         if injected(.countsOverStores), new != .none { return }
         if recount?.partition == partition {
             recount?.note(name, position, partitioning, from: old, to: new)
         }
+    }
+
+    /// The same for the key's lifetime.
+    mutating func note(_ key: ObjectKey, _ name: [UInt8], from old: Lifetime, to new: Lifetime) {
+        let (partition, database) = (partitioning.partition(of: key.position), key.database)
+        trees[partition.index].census?.replace(old, with: new, in: database)
+        recounted.append(partition)
+        if recount?.partition == partition { recount?.note(name, in: database, from: old, to: new) }
+    }
+
+    /// The expiry index begins, and has none of the stored keys.
+    mutating func recountKeys() {
+        for partition in inUse { trees[partition.index].census?.isExact = false }
+        if let partition = recount?.partition { cancelRecount(of: partition) }
+        mayLackCensus = true
+    }
+
+    private mutating func cancelRecount(of partition: PartitionID) {
+        guard recount?.partition == partition else { return }
+        if scrubStartNs != nil { scrub(partition) }
+        (recount, mustRecount) = (nil, false)
     }
 
     /// For prefetching: reads the leaf that a write at the position changes.
@@ -266,7 +274,7 @@ struct Trees: Sendable {
 
     /// Call when the open batch deletes all data.
     mutating func dropAll() {
-        trees = Array(repeating: SumTree(isKnown: true), count: partitioning.count)
+        trees = Array(repeating: empty, count: partitioning.count)
         touched = []
         uncounted = []
         recount = nil
@@ -279,7 +287,7 @@ struct Trees: Sendable {
 
     /// Call when the open batch deletes the partition.
     mutating func drop(_ partition: PartitionID) {
-        trees[partition.index] = SumTree(isKnown: true)
+        trees[partition.index] = empty
         touched.removeAll { $0.partition == partition }
         uncounted.removeAll { $0 == partition }
         if recount?.partition == partition { recount = nil }
@@ -289,28 +297,53 @@ struct Trees: Sendable {
         whole.append(partition)
     }
 
-    /// Leaves the partition without a tree during bulk ingestion, until `set` or `drop`.
+    // MARK: Streams
+
+    /// Makes the tree unknown until `unseal` or `drop`. It still follows the stores.
     mutating func seal(_ partition: PartitionID) {
-        drop(partition)
+        cancelRecount(of: partition)
         trees[partition.index].isKnown = false
         sealed.insert(partition)
+        whole.append(partition)
     }
 
-    /// Sets a sealed partition's tree; nil schedules a recount.
-    mutating func set(_ tree: SumTree?, of partition: PartitionID) {
-        drop(partition)
-        trees[partition.index] = tree ?? SumTree(isKnown: false)
-        if tree == nil { uncounted.append(partition) }
+    /// Gives a sealed tree without keys the scale of its stream's source, as far as memory allows.
+    mutating func adopt(scale: Int, for partition: PartitionID, _ settings: ShardSettings) {
+        guard trees[partition.index].total.count == 0 else { return }
+        replace(
+            partition, by: trees[partition.index].emptied(scale: min(scale, scaleMax(settings))))
+    }
+
+    private mutating func replace(_ partition: PartitionID, by tree: SumTree) {
+        trees[partition.index] = tree
+        touched.removeAll { $0.partition == partition }
+        whole.append(partition)
+    }
+
+    /// Adds the keys of an ingested file. `unseal` logs them.
+    mutating func add(_ tree: SumTree, to partition: PartitionID) {
+        invariant(sealed.contains(partition), "records were ingested past a known tree")
+        trees[partition.index].add(tree)
+    }
+
+    mutating func unseal(_ partition: PartitionID, isCounted: Bool) {
+        guard sealed.remove(partition) != nil else { return }
+        if !isCounted, !uncounted.contains(partition) { uncounted.append(partition) }
+        trees[partition.index].isKnown = !uncounted.contains(partition)
+        whole.append(partition)
+        mayLackCensus = share == nil
     }
 
     // MARK: The log
 
     /// Logs the changed trees and leaves in the closing batch.
-    mutating func close(into add: (WriteBatch.Change) -> Void) {
-        guard !touched.isEmpty || !whole.isEmpty || !moved.isEmpty else { return }
+    mutating func close(_ format: TreeLog.Format, into add: (WriteBatch.Change) -> Void) {
+        guard !touched.isEmpty || !whole.isEmpty || !moved.isEmpty || !recounted.isEmpty else {
+            return
+        }
         var value: [UInt8] = []
         if !whole.isEmpty {
-            for partition in whole { append(partition, to: &value) }
+            for partition in whole { append(partition, format, to: &value) }
             whole = []
         }
         for partition in moved {
@@ -323,21 +356,22 @@ struct Trees: Sendable {
                 let name = TreeLog.LeafName(partition: partitioning.name(of: partition), leaf: leaf)
                 return TreeLog.Leaf(name, sum: trees[partition.index][leaf])
             }
-            TreeLog.append(leaves, to: &value)
+            TreeLog.append(leaves, format, to: &value)
             touched.removeAll(keepingCapacity: touched.count < 4096)
         }
+        if !recounted.isEmpty { appendCensuses(format, to: &value) }
         lastNumber += 1
         loggedBytes += value.count
         if checkpoint == nil, loggedBytes > max(Self.logBytesMax, checkpointBytes) {
             checkpoint = (0, lastNumber, 0)
         }
-        continueCheckpoint(into: &value, add)
+        continueCheckpoint(format, into: &value, add)
         add(.put(.trees, key: key(lastNumber), value: value))
     }
 
     /// Logs the next whole tree. After the last one, deletes the log before the checkpoint.
     private mutating func continueCheckpoint(
-        into value: inout [UInt8], _ add: (WriteBatch.Change) -> Void
+        _ format: TreeLog.Format, into value: inout [UInt8], _ add: (WriteBatch.Change) -> Void
     ) {
         guard let (next, from, bytes) = checkpoint else { return }
         guard next < own.count else {
@@ -348,14 +382,26 @@ struct Trees: Sendable {
             return
         }
         let size = value.count
-        append(own[next], to: &value)
+        append(own[next], format, to: &value)
         checkpoint = (next + 1, from, bytes + value.count - size)
     }
 
-    private func append(_ partition: PartitionID, to value: inout [UInt8]) {
+    private mutating func appendCensuses(_ format: TreeLog.Format, to value: inout [UInt8]) {
+        defer { recounted.removeAll(keepingCapacity: recounted.count < 4096) }
+        guard format == .level6 else { return }
+        recounted.sort()
+        for (index, partition) in recounted.enumerated()
+        where index == 0 || partition != recounted[index - 1] {
+            guard let census = trees[partition.index].census else { continue }
+            TreeLog.append(census, of: partitioning.name(of: partition), to: &value)
+        }
+    }
+
+    private func append(_ partition: PartitionID, _ format: TreeLog.Format, to value: inout [UInt8])
+    {
         var tree = trees[partition.index]
         if lossy.contains(partition) { tree.isKnown = false }
-        TreeLog.append(tree, of: partitioning.name(of: partition), to: &value)
+        TreeLog.append(tree, of: partitioning.name(of: partition), format, to: &value)
     }
 
     // MARK: Counting
@@ -364,67 +410,75 @@ struct Trees: Sendable {
     mutating func tick(
         _ wakeNs: inout UInt64, _ scans: inout RangeScans, _ context: inout ShardContext
     ) {
-        if recount == nil {
-            scrubStartNs = nil
-            if let next = uncounted.first(where: { !sealed.contains($0) }) {
-                recount = makeRecount(of: next)
-            } else if let next = corrupt.popLast() {
-                recount = makeRecount(of: next)
-                scrubStartNs = context.now.monotonicNs
-            } else if let (next, scale) = nextToRefine(context) {
-                recount = makeRecount(of: next, scale: scale)
-            } else if let next = suspected.popLast() ?? nextToScrub(context) {
-                recount = makeRecount(of: next)
-            }
-            if let next = recount?.partition, sealed.contains(next) { recount = nil }
-        }
+        // A recount writes what it finds.
+        guard context.space.allows(.upkeep) else { return }
+        if recount == nil { recount = nextRecount(&context) }
         // Nothing is being counted, or the next read has to wait.
         guard let partition = recount?.partition, recount?.token == nil,
             context.now.monotonicNs >= recount?.restUntilNs ?? 0,
-            context.mayWorkInBackground(orWakeAt: &wakeNs)
+            recount?.isPrepaid == true || context.mayWorkInBackground(orWakeAt: &wakeNs)
         else { return }
         recount?.read(partitioning.positions(of: partition).upperBound, &scans, &context)
     }
 
+    private mutating func nextRecount(_ context: inout ShardContext) -> Recount? {
+        scrubStartNs = nil
+        schedule.noteIdle(context.now)
+        if let next = uncounted.first(where: { !sealed.contains($0) }) {
+            return makeRecount(of: next)
+        }
+        if let index = corrupt.lastIndex(where: { !sealed.contains($0) }) {
+            scrubStartNs = context.now.monotonicNs
+            return makeRecount(of: corrupt.remove(at: index))
+        }
+        if mayLackCensus, suspected.isEmpty {
+            if let next = own.first(where: {
+                trees[$0.index].isKnown && trees[$0.index].census?.isExact != true
+            }) {
+                var recount = makeRecount(of: next)
+                recount.isPrepaid = true
+                return recount
+            }
+            mayLackCensus = false
+        }
+        if let (next, scale) = rescale(&context) { return makeRecount(of: next, scale: scale) }
+        let next = suspected.popLast() ?? schedule.next(among: own, trees, context)
+        return next.flatMap { sealed.contains($0) ? nil : makeRecount(of: $0) }
+    }
+
     /// - Parameter scale: that of a refined tree to build.
     private func makeRecount(of partition: PartitionID, scale: Int? = nil) -> Recount {
-        Recount(
+        let tree = trees[partition.index]
+        return Recount(
             partition, from: RecordKey.first(at: partitioning.positions(of: partition).lowerBound),
-            scale: scale ?? trees[partition.index].scale, isFiner: scale != nil)
+            scale: scale ?? tree.scale, isFiner: scale != nil, hasCensus: share == nil,
+            buildsIndex: !tree.isKnown || tree.census?.isExact != true)
     }
 
-    /// A partition with too many keys per leaf for efficient comparison, and its new scale.
-    private mutating func nextToRefine(_ context: ShardContext) -> (PartitionID, scale: Int)? {
-        let scaleMax = min(context.settings.treeScaleMax, Segments.scaleMax(of: partitioning))
-        guard scaleMax > 0, !own.isEmpty else { return nil }
-        for _ in 0..<Self.partitionsPerTick {
+    /// The partitions that have keys share the memory for leaves.
+    private func scaleMax(_ settings: borrowing ShardSettings) -> Int {
+        let count = own.count { !trees[$0.index].leaves.isEmpty || sealed.contains($0) }
+        return Segments.scaleMax(of: partitioning, trees: count, bytesMax: settings.treeBytesMax)
+    }
+
+    /// Coarsens trees that take too much memory. Returns a partition with too many keys per leaf
+    /// for efficient comparison, and its new scale.
+    private mutating func rescale(_ context: inout ShardContext) -> (PartitionID, scale: Int)? {
+        for _ in 0..<min(Self.partitionsPerTick, own.count) {
             nextRefinement = (nextRefinement + 1) % own.count
-            let tree = trees[own[nextRefinement].index]
+            let (partition, tree) = (own[nextRefinement], trees[own[nextRefinement].index])
             let leaves = Segments.count(of: partitioning, scale: tree.scale)
-            guard tree.isKnown, tree.scale < scaleMax,
-                Int(tree.total.count) > leaves * context.settings.leafKeysMax
-            else { continue }
-            let scale = min(tree.scale + Self.scaleStep, scaleMax)
-            return (own[nextRefinement], scale)
+            let isCrowded = Int(tree.total.count) > leaves * context.settings.leafKeysMax
+            guard tree.isKnown, isCrowded || tree.scale > 0 else { continue }
+            let scaleMax = scaleMax(context.settings)
+            if tree.scale > scaleMax {
+                replace(partition, by: tree.coarsened(to: scaleMax))
+                context.batches.noteStore()
+            } else if isCrowded, tree.scale < scaleMax {
+                return (partition, min(tree.scale + Self.scaleStep, scaleMax))
+            }
         }
         return nil
-    }
-
-    /// Scrubs known trees evenly over the period, to detect what the disk has lost or changed.
-    private mutating func nextToScrub(_ context: ShardContext) -> PartitionID? {
-        let nowNs = context.now.monotonicNs
-        guard !own.isEmpty else { return nil }
-        let pauseNs = context.settings.scrubPeriodNs / UInt64(own.count)
-        guard nextScrub.atNs > 0 else {
-            nextScrub = (0, nowNs + pauseNs)
-            return nil
-        }
-        // An admin may have set another period.
-        nextScrub.atNs = min(nextScrub.atNs, nowNs + pauseNs)
-        guard nowNs >= nextScrub.atNs else { return nil }
-        let next = nextScrub.place
-        nextScrub = ((next + 1) % own.count, nowNs + pauseNs)
-        return own[next]
     }
 
     /// Handles a scan result, unless it is for other work or for an abandoned recount.
@@ -437,7 +491,8 @@ struct Trees: Sendable {
             recount?.rest(context.now.monotonicNs)
             return
         }
-        context.pacer.spend(RangeScans.remainingCost(of: found))
+        if recount?.isPrepaid == false { context.pacer.spend(RangeScans.remainingCost(of: found)) }
+        recount?.isPrepaid = false
         let records = found.filter(by: share)
         let isOver = next == nil
         let wasKnown = trees[partition.index].isKnown
@@ -461,21 +516,25 @@ struct Trees: Sendable {
             }
         }
         guard isOver else { return }
-        recount = nil
+        let census = recount.take()?.census
         if let sinceNs = scrubStartNs {
             lastScrubs[partition] = sinceNs...max(sinceNs, context.now.monotonicNs)
             findings.append(.scrubbed(partition))
         }
-        if var finer, wasKnown, !mustRecount {
+        if exchange(&mustRecount, with: false) { return }
+        if var finer, wasKnown {
             finer.cutMs = trees[partition.index].cutMs
+            finer.scrubbedMs = trees[partition.index].scrubbedMs
             trees[partition.index] = finer
-        } else if !wasKnown, !mustRecount {
+        } else if !wasKnown {
             uncounted.removeAll { $0 == partition }
             trees[partition.index].isKnown = true
             context.counters.treesCounted += 1
-        } else {
-            return mustRecount = false
         }
+        trees[partition.index].census = census
+        if schedule.isScrubbing { trees[partition.index].scrubbedMs = context.now.wallMs }
+        // Below feature level 6 the log has neither the census nor the time.
+        guard finer != nil || !wasKnown || context.routing.level >= .sixth else { return }
         whole.append(partition)
         context.batches.noteStore()
     }
@@ -488,10 +547,11 @@ struct Trees: Sendable {
         let each = Segments.count(of: partitioning, scale: trees[partition.index].scale)
         var corrections = 0
         var hasLost = false
-        recount?.count(records, next, context.routing, &findings) { segment, sum in
+        recount?.count(records, next, context, &findings) { segment, sum in
             let known = trees[partition.index][segment]
-            guard known != sum else { return }
+            // Equal sums may have different locators.
             trees[partition.index].set(sum, of: segment, of: each)
+            guard known != sum else { return }
             corrections += 1
             hasLost = hasLost || known != .zero
         }

@@ -16,6 +16,7 @@ struct Routing: Sendable {
     private(set) var atomicity: Keyspace.Atomicity
     /// False at feature level 5, where a replica merges a proposal as it accepts it.
     private(set) var usesBallots: Bool
+    private(set) var level: FeatureLevel
     private(set) var keyspaces: Keyspaces
     private(set) var linearizable: Linearizable
     private(set) var regions: RegionMap
@@ -62,7 +63,7 @@ struct Routing: Sendable {
         (atomicity, usesBallots) = (topology.atomicity, topology.featureLevel >= .sixth)
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
-        isFollowing = topology.isFollowing
+        (isFollowing, level) = (topology.isFollowing, topology.featureLevel)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)
         departed = topology.departed
@@ -212,7 +213,7 @@ struct Routing: Sendable {
         (atomicity, usesBallots) = (topology.atomicity, topology.featureLevel >= .sixth)
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
         regions = RegionMap(node: node, topology)
-        isFollowing = topology.isFollowing
+        (isFollowing, level) = (topology.isFollowing, topology.featureLevel)
         (table, placedCount) = (after, after.members.count)
         members = topology.members.map(\.number)
         lost = topology.members.filter(\.isLost).map(\.number)

@@ -1,59 +1,67 @@
-// The summary of a streamed SST file, on the wire. Never reorder or reuse. Integers are varints,
-// or little endian:
-//
-//     partitions of the ring, u64 timestamp of the last flush, u64 latest timestamp
-//     count of leaves that have keys; each its distance from the leaf before, u64 sum of digests,
-//         keys, tombstones
-//     the census (see `KeyCensus.encode`)
-
 internal import MartletAntiEntropy
 internal import MartletCausality
 internal import MartletEssentials
+internal import MartletHashing
+internal import MartletInjection
 internal import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
 
-/// The Merkle tree and key census of the records streamed into a partition.
+/// The Merkle tree and census of the streamed records in one SST file.
 public struct StreamTally: Sendable {
-    private let partition: PartitionID
+    let partition: PartitionID
     private let partitioning: Partitioning
     private let flushed: Timestamp
     /// Records with later timestamps are rejected.
-    var stampLimit: Timestamp
+    private var stampLimit = Timestamp.zero
+    /// So are those with an actor that this node may still use: only a merge notices lost dots.
+    private var ownActors: (node: NodeNumber, sinceMs: UInt64)?
+    private var indexesExpiry = false
     private(set) var tree: SumTree
-    private(set) var census: KeyCensus
     private(set) var latestStamp = Timestamp.zero
-    private var lastKey: [UInt8] = []
+    /// Of the first and the last record; nil without any.
+    private(set) var positions: ClosedRange<Position>?
+    /// The earliest entry of the expiry index.
+    private(set) var dueMs = UInt64.max
+    private(set) var lastKey: [UInt8]
 
-    init(of partition: PartitionID, scale: Int, _ context: ShardContext) {
-        self.partition = partition
-        partitioning = context.routing.partitioning
-        flushed = context.routing.flushStamp
-        stampLimit = context.clock.stampLimit(context.now)
+    /// - Parameter lastKey: records up to this key are rejected.
+    init(of partition: PartitionID, scale: Int, after lastKey: [UInt8], _ routing: Routing) {
+        (self.partition, self.lastKey) = (partition, lastKey)
+        (partitioning, flushed) = (routing.partitioning, routing.flushStamp)
         tree = SumTree(isKnown: true, scale: scale)
-        census = KeyCensus(flushed: flushed, nowMs: context.now.wallMs)
+        tree.census = KeyCensus(isExact: true)
     }
 
-    /// Returns the valid records: usually the whole chunk.
+    /// Call before a worker gets more records.
+    ///
+    /// - Parameter trustHorizonMs: nil if the node renews its actors anyway.
+    mutating func prepare(trustHorizonMs: UInt64?, _ context: ShardContext) {
+        stampLimit = context.clock.stampLimit(context.now)
+        ownActors = trustHorizonMs.map { (context.routing.node, max($0, 1)) }
+        (indexesExpiry, dueMs) = (context.routing.level >= .sixth, .max)
+    }
+
+    /// Returns the valid records: usually the whole chunk. Anti-entropy brings the others.
     ///
     /// - Parameter step: is called for each record.
-    mutating func take(_ chunk: PackedRecords, step: () -> Void = {}) -> PackedRecords {
-        let (bytes, leaves) = (chunk.bytes, Segments.count(of: partitioning, scale: tree.scale))
+    mutating func take(
+        _ chunk: PackedRecords, index: inout [WriteBatch.Change], step: () -> Void = {}
+    ) -> PackedRecords {
+        let bytes = chunk.bytes
         var sound: [PackedRecords.Place] = []
         var last = lastKey[...]
         for place in chunk.places {
             step()
-            // Only whole objects are taken: anti-entropy brings whatever is left out.
             guard let position = RecordKey.position(ofHeadIn: bytes, at: place.key),
                 partitioning.partition(of: position) == partition,
                 last.lexicographicallyPrecedes(bytes[place.key]),
                 let object = try? Object(skimming: bytes, at: place.value), accepts(object)
             else { continue }
-            let leaf = Segments.index(of: position, partitioning, scale: tree.scale)
-            tree.replace(.none, with: object.digest(at: position), in: leaf, of: leaves)
-            census.add(
-                object.lifetime, in: RecordKey.database(ofHead: bytes.span.extracting(place.key)))
+            count(object, at: position, bytes.span.extracting(place.key), isAdded: true)
+            if indexesExpiry { addEntry(for: object, named: bytes[place.key], to: &index) }
+            positions = (positions?.lowerBound ?? position)...position
             last = bytes[place.key]
             sound.append(place)
         }
@@ -67,80 +75,48 @@ public struct StreamTally: Sendable {
         return rest
     }
 
+    /// Takes back a record that was taken. Its entry in the expiry index is harmless.
+    mutating func remove(at position: Position, name: Span<UInt8>, value: Span<UInt8>) {
+        var bytes: [UInt8] = []
+        bytes.append(copying: value)
+        guard let object = try? Object(skimming: bytes, at: bytes.indices) else {
+            fatalError("a record has changed in its SST file")
+        }
+        count(object, at: position, name, isAdded: false)
+    }
+
+    private mutating func count(
+        _ object: Object, at position: Position, _ name: Span<UInt8>, isAdded: Bool
+    ) {
+        let (digest, lifetime) = (object.digest(at: position), object.lifetime)
+        tree.replace(
+            isAdded ? .none : digest, with: isAdded ? digest : .none, at: position,
+            in: Segments.index(of: position, partitioning, scale: tree.scale),
+            of: Segments.count(of: partitioning, scale: tree.scale))
+        tree.census?.replace(
+            isAdded ? .over : lifetime, with: isAdded ? lifetime : .over,
+            in: RecordKey.database(ofHead: name))
+    }
+
+    private mutating func addEntry(
+        for object: Object, named name: ArraySlice<UInt8>, to index: inout [WriteBatch.Change]
+    ) {
+        if injected(.streamsSkipExpiryIndex) { return }
+        var key: ObjectKey? { RecordKey.owner(of: Array(name)) }
+        let atMs = ExpiryEntry.dueMs(of: object, key, object.lifetime)
+        guard atMs < .max, let key else { return }
+        index.append(
+            .put(.trees, key: ExpiryEntry(key: key, dueMs: atMs).name(partitioning), value: []))
+        dueMs = min(dueMs, atMs)
+    }
+
     /// Whether a replica would store it as it is.
     private mutating func accepts(_ object: Object) -> Bool {
         let stamp = object.latestStamp
-        guard stamp <= stampLimit,
-            flushed == .zero || !object.hasEvent(upTo: flushed)
+        guard stamp <= stampLimit, flushed == .zero || !object.hasEvent(upTo: flushed),
+            ownActors.map({ object.context.newestEpochMs(of: $0.node) < $0.sinceMs }) ?? true
         else { return false }
         latestStamp = max(latestStamp, stamp)
         return true
-    }
-}
-
-// MARK: SST files
-
-extension StreamTally {
-    /// What the receiver of a file would otherwise have to read all its records for.
-    var summary: [UInt8] {
-        var bytes: [UInt8] = []
-        bytes.appendVarint(UInt64(partitioning.count))
-        bytes.appendLittleEndian(flushed.rawValue)
-        bytes.appendLittleEndian(latestStamp.rawValue)
-        let used = tree.leaves.indices.filter { tree[$0] != .zero }
-        bytes.appendVarint(UInt64(used.count))
-        var next = 0
-        for leaf in used {
-            bytes.appendVarint(UInt64(leaf - next))
-            bytes.appendLittleEndian(tree[leaf].marks)
-            bytes.appendVarint(UInt64(tree[leaf].count))
-            bytes.appendVarint(UInt64(tree[leaf].tombstones))
-            next = leaf + 1
-        }
-        census.encode(into: &bytes)
-        return bytes
-    }
-
-    /// The tally of another node's file. Throws unless this node would accept all its records.
-    init(
-        summary: [UInt8], of partition: PartitionID, scale: Int, _ context: ShardContext
-    ) throws(DecodingError) {
-        guard scale <= Segments.scaleMax(of: context.routing.partitioning) else {
-            throw .invalid("scale")
-        }
-        self.init(of: partition, scale: scale, context)
-        var reader = ByteReader(summary)
-        guard try reader.readVarint() == partitioning.count,
-            try reader.readLittleEndian(UInt64.self) == flushed.rawValue
-        else { throw .invalid("topology") }
-        latestStamp = Timestamp(rawValue: try reader.readLittleEndian())
-        guard latestStamp <= stampLimit else { throw .invalid("timestamp") }
-        let leaves = Segments.count(of: partitioning, scale: scale)
-        var next = 0
-        for _ in 0..<(try reader.readCount(max: leaves)) {
-            let distance = try reader.readVarint()
-            let marks = try reader.readLittleEndian(UInt64.self)
-            let (keys, tombstones) = (try reader.readVarint(), try reader.readVarint())
-            guard distance < leaves - next, keys <= UInt32.max, tombstones <= keys else {
-                throw .invalid("leaf")
-            }
-            let sum = KeySum(marks: marks, count: UInt32(keys), tombstones: UInt32(tombstones))
-            tree.set(sum, of: next + Int(distance), of: leaves)
-            next += Int(distance) + 1
-        }
-        try census.add(from: &reader)
-        try reader.finish()
-    }
-
-    /// Adds the tally of a file. The tree gets the coarser of the two scales.
-    mutating func add(_ file: StreamTally) {
-        tree = tree.coarsened(to: file.tree.scale)
-        let added = file.tree.coarsened(to: tree.scale).leaves
-        for (leaf, var sum) in added.enumerated() where sum != .zero {
-            sum += tree[leaf]
-            tree.set(sum, of: leaf, of: added.count)
-        }
-        census.add(file.census)
-        latestStamp = max(latestStamp, file.latestStamp)
     }
 }

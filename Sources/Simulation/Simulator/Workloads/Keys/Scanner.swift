@@ -88,9 +88,7 @@ final class Scanner: Workload {
 
     /// The same of DBSIZE.
     func countKeys() {
-        if cluster.partitioning.doublings > 0 {
-            for member in cluster.members { cluster.scans.takeCensus(of: member.index) }
-        }
+
         let node = random.pick(cluster.members).index
         var count: Int?
         cluster.scans.count(at: node) { count = $0 }
