@@ -10,14 +10,14 @@ from pathlib import Path
 
 from harness.programs import build
 
-from . import datatypes, defaults, machine, rounds, rude, setup
+from . import datatypes, defaults, machine, rounds, rude, scale, setup
 from .report import Report
 from .runner import Runner, Settings
 from .sections import SECTIONS
 from .servers import Programs, StartError
 
 REPOSITORY = Path(__file__).resolve().parents[3]
-ROWS = [*datatypes.ROWS, *defaults.ROWS, *rounds.ROWS]
+ROWS = [*datatypes.ROWS, *defaults.ROWS, *rounds.ROWS, *scale.ROWS]
 
 
 class Parser(argparse.ArgumentParser):
@@ -60,11 +60,12 @@ def parse(arguments):
     parser.add_argument(
         "--keys", type=int, metavar="COUNT",
         help="moves: keys (5000000; with --quick 50000); follow: keys (500000; 50000);"
-        " latency: keys (1000000; 200000)")
+        " latency: keys (1000000; 200000); large-node: keys (20000000; 200000)")
     parser.add_argument(
         "--rows", type=lambda text: text.split(","), default=ROWS, metavar="NAME,...",
         help=f"types: only these ({', '.join(datatypes.ROWS)});"
         f" defaults: only these ({', '.join(defaults.ROWS)});"
+        f" scale: only these ({', '.join(scale.ROWS)});"
         f" rounds and places: only these ({', '.join(rounds.ROWS)})")
     parser.add_argument(
         "--elements", type=int, metavar="COUNT",
@@ -74,7 +75,7 @@ def parse(arguments):
         help=f"fairness: only this client; repeatable ({', '.join(rude.ALL)})")
     parser.add_argument(
         "--compare", type=Path, metavar="FILE", 
-        help="defaults, single, cluster, replicated, latency, instructions, rounds, places:"
+        help="defaults, single, cluster, replicated, latency, instructions, rounds, places, scale:"
         " the martlet of another build")
     parser.add_argument(
         "--record", action="store_true",

@@ -9,7 +9,7 @@ from . import backup, cache, counts, datatypes, documents, jobs, linearizable, r
 from . import workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from . import costs, defaults, follow, latency, migration, outage, regions, replicated
-from . import places
+from . import large_node, places, scale
 from .rounds import measure as measure_rounds
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -293,6 +293,8 @@ SECTIONS = {
     "programs": Section(
         "locks, scripts, transactions, jobs and waiters, beside Redis and Kvrocks", workloads.measure),
     "disk": Section("data past memory, beside RocksDB by itself", disk.measure),
+    "scale": Section("expiry, idle reads, streams and repair at two sizes", scale.measure),
+    "large-node": Section("load, join, refill and back up 20 million keys", large_node.measure),
     "instructions": Section(
         "instructions by family of commands, beside the last release's", instructions.measure),
     "latency": Section("p99 and p99.9 during hints, repair, a backup and a join", latency.measure),
