@@ -13,13 +13,17 @@ public struct BackupChoice: Equatable, Sendable {
     public let cluster: String
     /// Intact as far as the catalog knows; never empty.
     public let parts: [BackupPart]
+    /// All that took part in the backup.
+    public let members: [Int]
     /// What is missing from the set, if the restore proceeds without it.
     public let defect: String?
     /// A clause for an error message that names the same cluster's newest other intact backup.
     public let alternative: String
+    /// Set if the newest backup was taken by default, and looks like one from after a flush.
+    public internal(set) var warning: String?
 
     init(_ set: BackupSet, parts: [BackupPart], defect: String?, alternative: String) {
-        (name, cluster) = (set.name ?? "", set.note?.cluster ?? "")
+        (name, cluster, members) = (set.name ?? "", set.note?.cluster ?? "", set.members)
         (self.parts, self.defect, self.alternative) = (parts, defect, alternative)
     }
 }
@@ -50,8 +54,16 @@ extension BackupCatalog {
             throw BackupRefusal(
                 reason: defect + alternative(to: set.name), isPartlyRestorable: !parts.isEmpty)
         }
-        return BackupChoice(
+        var choice = BackupChoice(
             set, parts: parts, defect: set.defect, alternative: alternative(to: set.name))
+        if name == nil, let keys = set.keys,
+            let fuller = sets.last(where: { $0.defect == nil && $0.keys ?? 0 > 2 * keys })
+        {
+            choice.warning =
+                "the newest backup has up to \(keys) keys on a node, but \(fuller.title) has "
+                + "\(fuller.keys ?? 0): LOCATION@NAME selects another one"
+        }
+        return choice
     }
 
     /// The backup in one member's folder.
@@ -121,13 +133,24 @@ extension BackupCatalog {
     ///
     /// - Parameter folder: if given, only the part in this folder has to be intact.
     private func alternative(to name: String?, in folder: String? = nil) -> String {
-        let other = sets.last { set in
+        let usable = sets.indices.filter { index in
+            let set = sets[index]
+
             guard set.name != name, !set.isPending else { return false }
             guard let folder else { return set.defect == nil }
             return set.found.contains { $0.folder == folder && $0.damage == nil }
         }
-        guard let other = other?.name else { return "; there is no other complete backup" }
-        return "; the newest other complete backup is '\(other)', which is used only if named"
+        guard let newest = usable.last.flatMap({ sets[$0].name }) else {
+            return "; there is no other complete backup"
+        }
+        let clause =
+            "; the newest other complete backup is '\(newest)', which is used only if named"
+        // A later one may show the mistake that is to be undone.
+        let place = sets.lastIndex { $0.name == name } ?? 0
+        guard let earlier = usable.last(where: { $0 < place }).flatMap({ sets[$0].name }),
+            earlier != newest
+        else { return clause }
+        return clause + ", and the last one before it is '\(earlier)'"
     }
 
     /// Accepts the backups of that name, or from that time or before.

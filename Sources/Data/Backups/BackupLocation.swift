@@ -1,13 +1,16 @@
-/// Where backups are kept: a directory, or a prefix in a bucket.
+/// Where backups are kept.
 ///
 /// It never names a host. Only a node's own settings choose the endpoint.
 public enum BackupLocation: Equatable, Sendable {
     case directory(String)
     /// The prefix is empty or ends with a slash.
     case bucket(String, prefix: String)
+    /// Hard links in each member's data directory, from feature level 6 on.
+    case snapshots
 
     public static let rule =
         "an absolute path, or s3://BUCKET/PREFIX with letters, digits and . - _ /"
+    public static let snapshotsName = "snapshots"
     private static let scheme = "s3://"
 
     public static func isBucket(_ text: String) -> Bool { text.hasPrefix(scheme) }
@@ -15,8 +18,10 @@ public enum BackupLocation: Equatable, Sendable {
     /// Nil unless it follows the `rule`.
     public init?(_ text: String) {
         guard Self.isBucket(text) else {
-            guard text.hasPrefix("/"), !text.utf8.contains(0) else { return nil }
-            self = .directory(text)
+            guard text.hasPrefix("/") || text == Self.snapshotsName, !text.utf8.contains(0) else {
+                return nil
+            }
+            self = text == Self.snapshotsName ? .snapshots : .directory(text)
             return
         }
         let names = text.dropFirst(Self.scheme.count).split(separator: "/").map(String.init)

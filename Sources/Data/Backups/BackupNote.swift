@@ -19,6 +19,8 @@ public struct BackupNote: Equatable, Sendable {
     public var members: [Int]
     /// Identifies the instant that all parts show; nil if each member has chosen its own.
     public var cut: Int?
+    /// How many keys the member held; nil if its release did not count them.
+    public var keys: Int?
 
     public init(name: String, cluster: String, node: Int, epoch: UInt64, members: [Int]) {
         self.name = name
@@ -43,7 +45,7 @@ public struct BackupNote: Equatable, Sendable {
         self.init(
             name: name, cluster: cluster, node: node, epoch: epoch,
             members: (json["members"]?.elements ?? []).compactMap(\.integer))
-        cut = json["cut"]?.integer
+        (cut, keys) = (json["cut"]?.integer, json["keys"]?.integer)
     }
 
     public var json: JSON {
@@ -52,7 +54,10 @@ public struct BackupNote: Equatable, Sendable {
             "node": .integer(node), "epoch": .exact(epoch),
             "members": .array(members.map(JSON.integer)),
         ]
-        return .object(common.members + (cut.map { [JSON.Member("cut", .integer($0))] } ?? []))
+        let optional = [("cut", cut), ("keys", keys)].compactMap { name, value in
+            value.map { JSON.Member(name, .integer($0)) }
+        }
+        return .object(common.members + optional)
     }
 
     func isOfSameSet(as other: BackupNote) -> Bool {

@@ -27,7 +27,8 @@ extension BackupRun {
         do {
             made = try isAtOneInstant ? makeAtOneInstant(name) : makeIndependently(name)
         } catch {
-            throw Failure("no backup was made: \(error.reason)")
+            let causes = leftOut.isEmpty ? "" : " (\(Self.reasons(of: leftOut)))"
+            throw Failure("no backup was made: \(error.reason)\(causes)")
         }
         if let failure = made.commitFailure {
             throw Failure(
@@ -45,7 +46,14 @@ extension BackupRun {
     /// Nothing needs to be undone after a failure: the backup exists only from its commit on, and
     /// the next one uses the chunks that were stored.
     private mutating func makeAtOneInstant(_ wanted: String?) throws(Failure) -> Made {
-        nodes = nodes.filter { (try? transport.ask($0, "GET", nil)) != nil }
+        var responding: [Int] = []
+        for node in nodes {
+            do {
+                _ = try transport.ask(node, "GET", nil)
+                responding.append(node)
+            } catch { leftOut.append(Self.failure(of: node, error.reason)) }
+        }
+        nodes = responding
         let name = try prepare(wanted)
         guard let first = nodes.first else { throw Failure("no member is ready") }
         isUnderWay = true
@@ -57,6 +65,7 @@ extension BackupRun {
         let id = cut[0]["cut"] ?? .null
         let reports = try perform([
             "step": "upload", "name": .string(name), "cut": id, "members": members,
+            "time": cut[0]["time"] ?? .null,
         ])
         var made = Made(name: name, reports: reports, pauseMs: cut[0]["pause_ms"]?.integer)
         let order: JSON = ["step": "commit", "cut": id]
@@ -79,11 +88,12 @@ extension BackupRun {
             transport.pause(ms: Self.retryMs, [])
             return try prepare(nil, attempt: attempt + 1)
         }
-        let usable = zip(nodes, reports).filter {
-            $1["cause"] != "unverified" && $1["cause"] != "disk_stalled"
+        func isExcused(_ report: JSON) -> Bool {
+            ["unverified", "disk_stalled", "disk_low"].contains(report["cause"]?.string)
         }
-        try Self.require(usable.isEmpty ? reports : usable.map(\.1))
-        nodes = usable.map(\.0)
+        try Self.require(reports.filter { !isExcused($0) })
+        leftOut += reports.filter(isExcused)
+        nodes = zip(nodes, reports).filter { !isExcused($1) }.map(\.0)
         return name
     }
 

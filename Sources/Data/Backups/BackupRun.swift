@@ -48,6 +48,8 @@ public struct BackupRun {
     public var region: String?
     /// Whether members have accepted a first order of this run.
     var isUnderWay = false
+    /// The members that `make` has continued without, with their last reports.
+    public internal(set) var leftOut: [JSON] = []
 
     public init(
         _ directory: String, cluster: String, nodes: [Int], _ transport: any BackupTransport
@@ -59,14 +61,19 @@ public struct BackupRun {
 
     // MARK: Listing, checking and pruning
 
-    private func look() -> BackupSurvey {
+    var makesSnapshots: Bool { BackupLocation(directory) == .snapshots }
+
+    /// What the members that respond can see.
+    public func look() -> BackupSurvey {
         // All members see the same bucket, so one lists it and the others their own folders.
         let orders = nodes.map { node -> (Int, JSON) in
             (node, BackupLocation.isBucket(directory) && node != nodes[0] ? ["own": true] : [:])
         }
         var survey = BackupSurvey([], cluster: cluster)
         _ = BackupCatalog.settled {
-            survey = BackupSurvey(carryOut(orders, stopsAtFailure: false), cluster: cluster)
+            survey = BackupSurvey(
+                carryOut(orders, stopsAtFailure: false), cluster: cluster,
+                areSnapshots: makesSnapshots)
             return (survey.catalog, survey.mayChange)
         }
         return survey
@@ -140,10 +147,14 @@ public struct BackupRun {
     }
 
     static func require(_ reports: [JSON], or prefix: String = "") throws(Failure) {
-        let failed = reports.filter { $0["state"] != "done" }.map { report in
-            "node \(report["node"]?.integer ?? 0): \(report["reason"]?.string ?? "not finished")"
-        }
-        guard failed.isEmpty else { throw Failure(prefix + failed.joined(separator: "; ")) }
+        let failed = reports.filter { $0["state"] != "done" }
+        guard failed.isEmpty else { throw Failure(prefix + reasons(of: failed)) }
+    }
+
+    static func reasons(of reports: [JSON]) -> String {
+        reports.map {
+            "node \($0["node"]?.integer ?? 0): \($0["reason"]?.string ?? "not finished")"
+        }.joined(separator: "; ")
     }
 
     /// Has each part checked or dropped by a node that can read it. A node does one thing at a
@@ -214,7 +225,7 @@ public struct BackupRun {
         }
     }
 
-    private static func failure(of node: Int, _ reason: String) -> JSON {
+    static func failure(of node: Int, _ reason: String) -> JSON {
         ["node": .integer(node), "state": "failed", "reason": .string(reason)]
     }
 }

@@ -62,5 +62,8 @@ public struct BackupSet: Equatable, Sendable {
     /// When its last part was made.
     public var time: Int { found.map(\.time).max() ?? 0 }
 
+    /// Of the member that held the most; nil if unknown.
+    public var keys: Int? { found.compactMap(\.note?.keys).max() }
+
     func number(in folder: String) -> Int? { found.first { $0.folder == folder }?.number }
 }

@@ -18,7 +18,9 @@ public struct BackupSurvey {
 
     /// - Parameter reports: every current member's answer to a listing.
     /// - Parameter cluster: the id of their cluster.
-    init(_ reports: [JSON], cluster: String) {
+    /// - Parameter areSnapshots: each member removes those by itself, so one that half of its
+    ///   members no longer have is gone, and not incomplete.
+    init(_ reports: [JSON], cluster: String, areSnapshots: Bool = false) {
         self.reports = reports
         let done = reports.filter { $0["state"] == "done" }
         earlierReleases = done.filter { $0["parts"] == nil }.map(Self.node(of:))
@@ -46,7 +48,12 @@ public struct BackupSurvey {
             ).map { Sighting(part: $0, reader: node) }
         }
         sightings = all
-        catalog = BackupCatalog(all.map(\.part))
+        let listed = done.map(Self.node(of:))
+        catalog = BackupCatalog(
+            ordered: BackupCatalog(all.map(\.part)).sets.filter { set in
+                let lacking = set.members.count { listed.contains($0) && set.part(of: $0) == nil }
+                return !areSnapshots || 2 * lacking < set.members.count
+            })
     }
 
     private static func node(of report: JSON) -> Int { report["node"]?.integer ?? 0 }
@@ -88,9 +95,14 @@ public struct BackupSurvey {
         }
     }
 
+    /// The member that can read a part of the catalog.
+    public func reader(of part: BackupPart) -> Int {
+        sightings.first { $0.part == part }?.reader ?? 0
+    }
+
     /// The member to ask about a part of the catalog, and the fields of the request that select it.
     func address(of part: BackupPart) -> (reader: Int, fields: [JSON.Member]) {
-        let reader = sightings.first { $0.part == part }?.reader ?? 0
+        let reader = reader(of: part)
         let owner = BackupPart.node(ofFolder: part.folder) ?? reader
         guard !earlierReleases.contains(reader) else {
             return (reader, [JSON.Member("name", .string(part.note?.name ?? ""))])

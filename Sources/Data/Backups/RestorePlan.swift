@@ -46,14 +46,15 @@ public struct RestorePlan: Sendable {
     private let isLenient: Bool
 
     /// - Parameter isLenient: whether to continue without what is missing or corrupt.
-    /// - Parameter joins: whether `join` is set.
+    /// - Parameter joins: whether `join` is set, and does not name this node first.
     public init(
         _ source: Source, _ scope: Scope, _ catalog: BackupCatalog, isLenient: Bool, joins: Bool
     ) throws(Failure) {
         guard scope != .cluster || !joins else {
             throw Failure(
-                reason: "'restore': restoring all members' backups creates a new cluster: start "
-                    + "this node without 'join', then join the other nodes to it")
+                reason: "'restore': restoring all members' backups creates a new cluster: restore "
+                    + "on the node that 'join' names first, or without 'join', and start the other "
+                    + "nodes without 'restore'")
         }
         do throws(BackupRefusal) {
             switch scope {

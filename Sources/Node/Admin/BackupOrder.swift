@@ -18,9 +18,12 @@ internal import MartletEssentials
 ///
 ///     {"step": "prepare", "name"}                     checks the folder, and flushes memtables
 ///     {"step": "cut", "members", "region"}            has these members pin their files
-///     {"step": "upload", "name", "cut", "members"}    stores the pinned files
+///     {"step": "upload", "name", "cut", "members"}    stores the pinned files, as of a "time"
 ///     {"step": "commit", "cut"}                       makes the backup exist
 ///     {"step": "restore", "name", "cluster", "prefix", "database", "replace"}    all optional
+///
+/// From feature level 6 on the directory may be "snapshots", and a restore may have "merge",
+/// "dry_run", "to_prefix" and "to_database".
 public struct BackupOrder: Sendable, Equatable {
     public enum Task: Sendable, Equatable {
         case make(name: String)
@@ -35,11 +38,11 @@ public struct BackupOrder: Sendable, Equatable {
         case listOwn
         case prepare(name: String)
         case cut(members: [Int], region: String? = nil)
-        case upload(name: String, cut: Int, members: [Int])
+        case upload(name: String, cut: Int, members: [Int], time: Int? = nil)
         case commit(cut: Int)
         case restore(Selection)
 
-        public var lane: Lane {
+        fileprivate var lane: Lane {
             switch self {
             case .make, .drop, .dropNumber, .keep, .prepare, .cut, .upload, .commit: .change
             case .restore: .restore
@@ -57,6 +60,8 @@ public struct BackupOrder: Sendable, Equatable {
         case check
         /// These wait for each other.
         case list
+        /// The changes of snapshots. They wait for each other, but not for a backup's upload.
+        case snapshot
     }
 
     /// The keys to restore into the running cluster.
@@ -68,12 +73,25 @@ public struct BackupOrder: Sendable, Equatable {
         public let prefix: [UInt8]
         public let database: Int?
         public let replaces: Bool
+        /// Whether an existing collection gets the elements that it lacks.
+        public var merges = false
+        public var isDryRun = false
+        /// Takes the place of `prefix`.
+        public var newPrefix: [UInt8]?
+        public var newDatabase: Int?
+
+        public var needsSixthLevel: Bool {
+            merges || isDryRun || newPrefix != nil || newDatabase != nil
+        }
     }
 
     public var directory: String
     public var task: Task
     /// The member whose folder is meant; nil for this node.
     public var node: Int?
+
+    public var isAboutSnapshots: Bool { BackupLocation(directory) == .snapshots }
+    public var lane: Lane { task.lane == .change && isAboutSnapshots ? .snapshot : task.lane }
 
     public init(directory: String, _ task: Task, node: Int? = nil) {
         self.node = node
@@ -85,7 +103,10 @@ public struct BackupOrder: Sendable, Equatable {
         guard let json = try? JSON(parsing: body), let directory = json["directory"]?.string else {
             throw .refused("the body must have \"directory\", a path")
         }
-        guard directory.hasPrefix("/") || BackupLocation.isBucket(directory) else {
+        guard
+            directory.hasPrefix("/") || BackupLocation.isBucket(directory)
+                || BackupLocation(directory) == .snapshots
+        else {
             throw .refused("'\(directory)' is not an absolute path")
         }
         guard !directory.utf8.contains(0) else { throw .refused("the path contains a NUL") }
@@ -128,25 +149,41 @@ public struct BackupOrder: Sendable, Equatable {
         case ("cut", _, _) where hasMembers:
             return .cut(members: members, region: json["region"]?.string)
         case ("upload", let name?, let cut?) where hasMembers:
-            return .upload(name: name, cut: cut, members: members)
+            return .upload(name: name, cut: cut, members: members, time: json["time"]?.integer)
         case ("commit", _, let cut?): return .commit(cut: cut)
-        case ("restore", _, _):
-            // A field that is ignored would select more keys than were meant.
-            guard let prefix = (json["prefix"] ?? "").string, (json["name"] ?? "").string != nil,
-                (json["cluster"] ?? "").string != nil,
-                0..<16 ~= (json["database"] ?? 0).integer ?? -1
-            else {
-                throw .refused(
-                    "\"name\", \"cluster\" and \"prefix\" must be strings, and \"database\" 0 to 15"
-                )
-            }
-            return .restore(
-                Selection(
-                    name: name, cluster: json["cluster"]?.string, prefix: Array(prefix.utf8),
-                    database: json["database"]?.integer,
-                    replaces: json["replace"] == true))
+        case ("restore", _, _): return .restore(try selection(in: json, name: name))
         default: throw .refused("the \"step\" is unknown, or lacks one of its fields")
         }
+    }
+
+    /// A field that is ignored would select other keys than were meant, or write them.
+    private static func selection(in json: JSON, name: String?) throws(AdminError) -> Selection {
+        guard
+            ["name", "cluster", "prefix", "to_prefix"].allSatisfy({ (json[$0] ?? "").string != nil }
+            ),
+            ["database", "to_database"].allSatisfy({ 0..<16 ~= (json[$0] ?? 0).integer ?? -1 }),
+            ["merge", "dry_run"].allSatisfy({ (json[$0] ?? false).bool != nil })
+        else {
+            throw .refused(
+                "\"name\", \"cluster\" and the prefixes must be strings, \"merge\" and \"dry_run\" "
+                    + "booleans, and the databases 0 to 15")
+        }
+        let selection = Selection(
+            name: name, cluster: json["cluster"]?.string,
+            prefix: Array((json["prefix"]?.string ?? "").utf8),
+            database: json["database"]?.integer, replaces: json["replace"] == true,
+            merges: json["merge"] == true,
+            isDryRun: json["dry_run"] == true,
+            newPrefix: json["to_prefix"]?.string.map { Array($0.utf8) },
+            newDatabase: json["to_database"]?.integer)
+        guard !selection.merges || !selection.replaces else {
+            throw .refused("a restore either merges or replaces existing keys")
+        }
+        guard selection.newDatabase == nil || selection.database != nil else {
+            throw .refused(
+                "a restore into another database needs the database to take the keys from")
+        }
+        return selection
     }
 
     private static func number(_ field: String, in json: JSON) throws(AdminError) -> Int? {

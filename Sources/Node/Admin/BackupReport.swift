@@ -18,6 +18,8 @@ public struct BackupReport: Sendable, Equatable {
         case topologyChanged = "topology_changed"
         case unverified
         case diskStalled = "disk_stalled"
+        /// Too little space is free for snapshots.
+        case diskLow = "disk_low"
     }
 
     /// A backup in the folder.
@@ -57,11 +59,13 @@ public struct BackupReport: Sendable, Equatable {
     public var parts: [BackupPart]?
 
     /// Each where it applies: `operation` (identifies the order), `done_bytes`, `total_bytes`,
-    /// `cut`, `pause_ms`, `archived_chunks`, of a listing `concurrent_changes`, and of a restore
-    /// `percent`, `keys_restored`, `keys_skipped` and `keys_left_out`.
+    /// `cut`, `time`, `pause_ms`, `archived_chunks`, of a listing `concurrent_changes`, and of a
+    /// restore `percent`, `keys_restored`, `keys_skipped`, `keys_left_out`, `keys_merged` and
+    /// `elements_added`, or in a dry run `keys_new`, `keys_equal`, `keys_differing` and
+    /// `elements_missing`.
     public var figures: [String: Int] = [:]
-    /// Each where it applies: of a restore `cluster` and `left_out`, of a listing `in_use`, and of
-    /// a removal `versioned`.
+    /// Each where it applies: of a restore `cluster`, `left_out`, `warnings`, `indexes_restored`
+    /// and `definitions_missing`, of a listing `in_use`, and of a removal `versioned`.
     public var details: [String: JSON] = [:]
     /// The report of the order before, whose sender may not have seen its end yet.
     public var previous: JSON?

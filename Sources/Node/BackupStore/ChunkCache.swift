@@ -10,7 +10,6 @@ public final class ChunkCache {
     private var chunks: [String: (path: String, lastUse: Int)] = [:]
     private var lastFailure: (key: String, error: StorageError)?
     private var uses = 0
-    public private(set) var fetchedBytes = 0
 
     /// Removes what an earlier cache has left in the directory.
     public init(in directory: String, freeBytesMin: Int) throws(StorageError) {
@@ -23,13 +22,12 @@ public final class ChunkCache {
         for name in try local.list("").keys { try local.delete(name) }
     }
 
-    public func open(_ manifest: BackupManifest, in folder: ChunkedFolder) throws(StorageError)
-        -> BackupDatabase
-    {
+    public func open(_ manifest: BackupManifest, in folder: ChunkedFolder) -> BackupFiles {
         let (size, hashes) = (
             BackupManifest.chunkSize, Dictionary(manifest.files.map { ($0.name, $0.chunks) }) { $1 }
         )
-        return try BackupDatabase(folder.title, files: manifest.files.map { ($0.name, $0.size) }) {
+        let sizes = Dictionary(manifest.files.map { ($0.name, $0.size) }) { $1 }
+        return BackupFiles(folder.title, sizes: sizes) {
             name, range throws(StorageError) in
             var bytes: [UInt8] = []
             for index in range.lowerBound / size...(range.upperBound - 1) / size {
@@ -51,7 +49,7 @@ public final class ChunkCache {
         if chunks.count >= Self.countMax { try evictOldest() }
         do throws(StorageError) {
             let bytes = try folder.chunk(hash)
-            fetchedBytes += bytes.count
+
             if folder.store.directory == nil { try keep(bytes, as: key) }
         } catch {
             lastFailure = (key, error)

@@ -44,11 +44,7 @@ public struct ChunkedFolder {
     }
 
     private static func manifest(in contents: ObjectContents) -> BackupManifest? {
-        let lines = contents.bytes?.split(separator: 0x0A, maxSplits: 1).map(Array.init) ?? []
-        guard lines.count == 2, lines[0].elementsEqual(digest(of: lines[1]).utf8) else {
-            return nil
-        }
-        return (try? JSON(parsing: lines[1])).flatMap(BackupManifest.init(json:))
+        unseal(contents).flatMap(BackupManifest.init(json:))
     }
 
     private static func damage(ofManifest number: Int, _ contents: ObjectContents) -> String {
@@ -165,8 +161,7 @@ public struct ChunkedFolder {
     private func write(_ manifest: BackupManifest, _ kind: String, _ number: Int)
         throws(StorageError)
     {
-        let text = Array(manifest.json.text.utf8)
-        try store.put("\(name)/\(kind)/\(number)", digest(of: text).utf8 + [0x0A] + text)
+        try store.put("\(name)/\(kind)/\(number)", seal(manifest.json))
     }
 
     /// Stores the chunks that the folder lacks or cannot read, and then a manifest.

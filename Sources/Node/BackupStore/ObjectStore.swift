@@ -1,3 +1,4 @@
+internal import MartletEssentials
 internal import MartletPlatform
 public import MartletStorage
 
@@ -113,6 +114,19 @@ func pieces(of bytes: [UInt8]) -> some Sequence<ArraySlice<UInt8>> {
         CPUYield.afterPiece()
         return bytes[start...].prefix(CPUYield.pieceSize)
     }
+}
+
+/// The SHA-256 of the text, a newline, and the text.
+func seal(_ json: JSON) -> [UInt8] {
+    let text = Array(json.text.utf8)
+    return digest(of: text).utf8 + [0x0A] + text
+}
+
+/// Nil if it is missing, corrupt or archived.
+func unseal(_ contents: ObjectContents) -> JSON? {
+    let lines = contents.bytes?.split(separator: 0x0A, maxSplits: 1).map(Array.init) ?? []
+    guard lines.count == 2, lines[0].elementsEqual(digest(of: lines[1]).utf8) else { return nil }
+    return try? JSON(parsing: lines[1])
 }
 
 /// The SHA-256 in hexadecimal.

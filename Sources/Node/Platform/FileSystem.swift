@@ -176,6 +176,15 @@ public enum FileSystem {
         }
     }
 
+    /// Removes a directory with the files in it; one that is not there is fine.
+    public static func removeDirectory(_ path: String) throws(PlatformError) {
+        guard exists(path) else { return }
+        for name in try names(in: path) { try removeFile(path + "/" + name) }
+        guard unsafe rmdir(path) == 0 || errno == ENOENT else {
+            throw .last(operation: "removing", subject: path)
+        }
+    }
+
     /// The directory that holds `path`; nil for a single name.
     private static func parent(of path: String) -> String? {
         guard let slash = path.lastIndex(of: "/") else { return nil }

@@ -55,6 +55,9 @@ public struct Configuration: Sendable, Equatable {
     public internal(set) var backupDestination = ""
     public internal(set) var backupPeriodSeconds = 0
     public internal(set) var backupsKept = 0
+    public internal(set) var snapshotPeriodSeconds = 0
+    public internal(set) var snapshotAgeSeconds = 0
+    public internal(set) var snapshotFreePercent = 0
     public internal(set) var s3Endpoint = ""
     public internal(set) var s3Region = ""
     public internal(set) var s3CredentialsFile = ""

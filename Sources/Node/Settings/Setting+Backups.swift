@@ -5,7 +5,7 @@ extension Setting {
         Setting(
             .backups, "backup-destination", \.backupDestination,
             CheckedText(placeholder: "LOCATION", rule: BackupLocation.rule) {
-                BackupLocation($0) != nil
+                ![nil, .snapshots].contains(BackupLocation($0))
             },
             default: "", isChangeable: true, "destination of scheduled backups",
             """
@@ -25,6 +25,28 @@ extension Setting {
             """
             After each scheduled backup, older ones in 'backup-destination' are removed, including
             those made with martletctl.
+            """),
+        Setting(
+            .backups, "snapshot-period", \.snapshotPeriodSeconds, TimeSpan(.seconds, 0...86_400),
+            default: "0", isChangeable: true, "time between local snapshots (0: none)",
+            """
+            A snapshot is a backup that stays on the members' own disks, as hard links, so that
+            `martletctl restore snapshots@TIME` can undo a mistake. Writes pause briefly for each.
+            Unless it is 0, FLUSHALL and FLUSHDB take one first. Set it on every node.
+            """),
+        Setting(
+            .backups, "snapshot-age", \.snapshotAgeSeconds, TimeSpan(.seconds, 1...31_536_000),
+            default: "86400", isChangeable: true, "how long snapshots are kept",
+            """
+            They are thinned out as they age. Until a snapshot is removed, it keeps deleted and
+            overwritten data on the disk.
+            """),
+        Setting(
+            .backups, "snapshot-free-percent", \.snapshotFreePercent, Count(0...100),
+            default: "15", isChangeable: true, "share of the disk that snapshots leave free",
+            """
+            Twice the space at which writes stop (see 'disk-floor') comes on top. With less free,
+            the node removes its oldest snapshots, and takes no new ones.
             """),
         Setting(
             .backups, "s3-endpoint", \.s3Endpoint,

@@ -2,17 +2,30 @@ internal import Glibc
 internal import MartletCRocksDBEvents
 public import MartletRecords
 
+/// The files of one member's backup, wherever they are stored. For one thread at a time.
+public struct BackupFiles {
+    public typealias Reading = (_ file: String, Range<Int>) throws(StorageError) -> [UInt8]
+
+    /// What errors call it.
+    public let title: String
+    public let sizes: [String: Int]
+    public var read: Reading
+
+    public init(_ title: String, sizes: [String: Int], read: @escaping Reading) {
+        (self.title, self.sizes, self.read) = (title, sizes, read)
+    }
+}
+
 /// One member's backup, opened in place as a read-only database. For one thread at a time.
 @safe public final class BackupDatabase {
-    public typealias Reading = (_ file: String, Range<Int>) throws(StorageError) -> [UInt8]
 
     /// What the C functions get in place of closures.
     private final class Callbacks {
-        let read: Reading
+        let read: BackupFiles.Reading
         var visit: (Record) -> Bool = { _ in false }
         var failure: StorageError?
 
-        init(_ read: @escaping Reading) { self.read = read }
+        init(_ read: @escaping BackupFiles.Reading) { self.read = read }
 
         static func at(_ context: UnsafeMutableRawPointer?) -> Callbacks {
             guard let context = unsafe context else { fatalError("a callback has no context") }
@@ -26,10 +39,8 @@ public import MartletRecords
     private let pointer: OpaquePointer
 
     /// Reads its MANIFEST and WAL.
-    public init(_ title: String, files: [(name: String, size: Int)], read: @escaping Reading)
-        throws(StorageError)
-    {
-        (self.title, callbacks) = (title, Callbacks(read))
+    public init(_ files: BackupFiles) throws(StorageError) {
+        (title, callbacks) = (files.title, Callbacks(files.read))
         unsafe pointer = martlet_reader_create(Unmanaged.passUnretained(callbacks).toOpaque()) {
             context, name, offset, size, bytes in
             guard let name = unsafe name, size > 0 else { return true }
@@ -44,7 +55,9 @@ public import MartletRecords
             }
             return callbacks.failure == nil
         }
-        for file in files { unsafe martlet_reader_add_file(pointer, file.name, UInt64(file.size)) }
+        for (name, size) in files.sizes {
+            unsafe martlet_reader_add_file(pointer, name, UInt64(size))
+        }
         unsafe try check(martlet_reader_open(pointer))
         if let version = try self.read(FormatVersion.key, from: .meta).map(FormatVersion.decode),
             version > FormatVersion.current
@@ -74,6 +87,22 @@ public import MartletRecords
             }
         }
         unsafe try check(defect)
+    }
+
+    /// An error of `visit` ends it.
+    public func forEachRecord(
+        _ visit: (Family, _ key: [UInt8], _ value: [UInt8]) throws(StorageError) -> Void
+    ) throws(StorageError) {
+        for family in Family.allCases {
+            var failure: StorageError?
+            try scan(family, from: []) { record in
+                do throws(StorageError) { try visit(family, record.key, record.value) } catch {
+                    failure = error
+                }
+                return failure == nil
+            }
+            if let failure { throw failure }
+        }
     }
 
     public func read(_ key: [UInt8], from family: Family) throws(StorageError) -> [UInt8]? {

@@ -90,25 +90,15 @@ extension BackupFolder {
                 reason: "\(path): \(original) was corrupt before it was copied: \(defect)"
                     + (source == nil ? "" : Self.remedy))
         }
-        let database = try database(of: backup)
-        for family in Family.allCases {
-            var failure: StorageError?
-            try database.scan(family, from: []) { record in
-                do throws(StorageError) { try visit(family, record.key, record.value) } catch {
-                    failure = error
-                }
-                return failure == nil
-            }
-            if let failure { throw failure }
-        }
+        try BackupDatabase(contents(of: backup)).forEachRecord(visit)
     }
 
-    public func database(of backup: Backup) throws(StorageError) -> BackupDatabase {
+    public func contents(of backup: Backup) throws(StorageError) -> BackupFiles {
         let paths = Dictionary(
             try files(of: backup).map { (Self.originalName(of: $0), path + "/" + $0) }
         ) { $1 }
-        let files = paths.map { ($0.key, Int(DataDirectory.size(of: $0.value) ?? 0)) }
-        return try BackupDatabase(path, files: files) { name, range throws(StorageError) in
+        let sizes = paths.mapValues { Int(DataDirectory.size(of: $0) ?? 0) }
+        return BackupFiles(path, sizes: sizes) { name, range throws(StorageError) in
             try BackupDatabase.read(paths[name] ?? name, range)
         }
     }

@@ -45,12 +45,33 @@ public final class PinnedFiles: Sendable {
 
     /// Changes whenever the contents of an SST file do; nil for other files. Its name is not
     /// enough, since a restored node uses names again and a repair drops blocks in place.
-    public func identity(of file: File) -> String? {
+    public func identity(of file: File) -> String? { Self.identity(of: file.name, in: directory) }
+
+    /// The same for any directory. Hard links share it, and adding or removing one does not change
+    /// it.
+    public static func identity(of name: String, in directory: String) -> String? {
         var facts = stat()
-        guard file.name.hasSuffix(".sst"), unsafe stat(directory + "/" + file.name, &facts) == 0
-        else { return nil }
+        guard name.hasSuffix(".sst"), unsafe stat(directory + "/" + name, &facts) == 0 else {
+            return nil
+        }
         return
-            "\(file.name) \(file.size) \(facts.st_ino) \(facts.st_ctim.tv_sec).\(facts.st_ctim.tv_nsec)"
+            "\(name) \(facts.st_size) \(facts.st_ino) \(facts.st_mtim.tv_sec).\(facts.st_mtim.tv_nsec)"
+    }
+
+    /// Gives the files second names in a new folder of the same file system. Durable when this
+    /// returns.
+    public func link(into folder: String) throws(StorageError) {
+        try DataDirectory.create(folder)
+        for file in files {
+            let target = folder + "/" + file.name
+            if !file.contents.isEmpty {
+                try DataDirectory.write(file.contents, to: target)
+            } else if unsafe Glibc.link(directory + "/" + file.name, target) != 0 {
+                throw .io(reason: DataDirectory.failure("link", target))
+            }
+        }
+        try storage.sync()
+        try DataDirectory.syncParent(of: folder + "/.")
     }
 
     /// Checks every block of an SST file, and has the database repair one that is corrupt.

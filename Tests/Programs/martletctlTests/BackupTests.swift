@@ -92,9 +92,9 @@ import Testing
         let list = """
             Backups of this cluster (c):
 
-            backup  node     size  files
-            monday     1  4.0 MiB      5
-            monday     2  4.0 MiB      5
+            backup  node     size  files  keys
+            monday     1  4.0 MiB      5     ?
+            monday     2  4.0 MiB      5     ?
 
             """
         let done = Self.listing(of: [1, 2]).text
@@ -109,7 +109,7 @@ import Testing
         #expect(checked.requests[5].hasSuffix(#""/b","node":2,"number":3,"check":true}"#))
         let json = run("--list", "/b", "--json", replies: [Self.status, done, done])
         let sets =
-            #""sets":[{"name":"monday","members":[1,2],"defect":null,"time":7,"cluster":"c"}]"#
+            #""sets":[{"name":"monday","members":[1,2],"defect":null,"time":7,"keys":null,"cluster":"c"}]"#
         #expect(
             json.outcome.output == #"{"nodes":["# + done + "]," + sets + #","cluster":"c"}"# + "\n")
     }
@@ -139,7 +139,7 @@ import Testing
     @Test func `a node of an earlier release is listed, but its check does not pass`() {
         let done = Self.report("done")
         let listed = run("--list", "/b", replies: [Self.status, done, done])
-        #expect(listed.outcome.output.hasSuffix("monday     1  4.0 MiB      5\n"))
+        #expect(listed.outcome.output.hasSuffix("monday     1  4.0 MiB      5     ?\n"))
         let checked = run("--check", "/b", replies: [Self.status, done, done, done, done])
         #expect(checked.outcome.complaint.contains("upgrade that node"))
         #expect(

@@ -20,7 +20,7 @@ from harness.nodes import SMALL, Node, Nodes, form_cluster, wait_until_healthy, 
 from harness.ports import HOST
 from harness.waiting import wait_for
 
-from . import bank, stores
+from . import bank, stores, undo
 
 BINARIES = Path(os.environ["BINARIES"])
 WEED = os.environ.get("WEED")
@@ -190,7 +190,8 @@ class AbsentMembers(Case):
         with accounts.transferring(nodes[:2]):
             self.hurry_until_the_cut(accounts)
             promised = dict(accounts.acknowledged)
-            self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
+            output = nodes[0].martletctl("backup", self.url)
+            self.assertIn("Node 3 was not backed up: it is unreachable", output)
         self.assertNotIn("has prepared a transaction", nodes[0].log)
         nodes[1].kill()
         self.expect_failure("needs a majority", nodes[0], "backup", self.url)
@@ -206,7 +207,7 @@ class AbsentMembers(Case):
         wait_until_settled(nodes)
         flag.touch()
         nodes[0].call("SET", "key", "value")
-        self.assertIn("Node 3 was down", nodes[0].martletctl("backup", self.url))
+        self.assertIn("disk is stalled", nodes[0].martletctl("backup", self.url))
         self.assertIn("the disk is stalled", nodes[2].request("GET", "/ready").body)
         flag.unlink()
         nodes[2].wait_until_ready()
@@ -571,6 +572,14 @@ class Buckets(Case):
         self.assertEqual([each["name"] for each in self.sets(node)], ["second"])
         self.assertFalse(set(unused) & set(self.chunks()))
         node.martletctl("backup", "--check", self.url)
+
+
+class Snapshots(undo.Snapshots):
+    """These and the following need no S3 server."""
+
+
+class Directories(undo.Directories):
+    pass
 
 
 if __name__ == "__main__":

@@ -9,7 +9,7 @@ from . import backup, cache, counts, datatypes, documents, jobs, linearizable, r
 from . import workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from . import costs, defaults, follow, latency, migration, outage, regions, replicated
-from . import large_node, places, scale
+from . import large_node, places, scale, snapshots
 from .rounds import measure as measure_rounds
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -283,6 +283,7 @@ SECTIONS = {
     "documents": Section("JSON and queries beside Kvrocks, and vector search", documents.measure),
     "cache": Section("a bounded keyspace beside Redis' allkeys-lru", cache.measure),
     "backup": Section("the rate, pause and size of backups", backup.measure),
+    "snapshots": Section("what local snapshots cost, and undoing a script", snapshots.measure),
     "follow": Section("martlet-dump follow: rate, memory and the pause at cut-over", follow.measure),
     "managed": Section("Sidekiq leaves a Redis that denies PSYNC and CONFIG", migration.managed),
     "migration-load": Section("a Redis' memory during follow, verify and mirror", migration.load),

@@ -98,12 +98,7 @@ public struct KeyRestore: Sendable {
             (elements, nextCell) = object.elements(
                 from: start, sizeMax: Self.partSize, nowMs: nowMs)
             guard !elements.isEmpty else { continue }
-            let words = elements.flatMap {
-                [
-                    $0.name, $0.value,
-                    [UInt8](decimal: $0.deadlineMs.map { Int64(clamping: $0) } ?? -1),
-                ]
-            }
+            let words = elements.flatMap(\.words)
             let counts = [written.lasting, written.all].map { [UInt8](decimal: Int64($0)) }
             written.lasting += elements.count { $0.deadlineMs == nil }
             written.all += elements.count
@@ -114,11 +109,7 @@ public struct KeyRestore: Sendable {
 
     private static func extend(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let (least, most) = (try arguments.requiredInteger(3), try arguments.requiredInteger(4))
-        let elements = stride(from: 5, to: arguments.argumentCount - 2, by: 3).map { index in
-            HashField(
-                name: arguments.argument(index), value: arguments.argument(index + 1),
-                deadlineMs: arguments.integer(index + 2).flatMap { UInt64(exactly: $0) })
-        }
+        let elements = HashField.all(in: arguments, from: 5)
         guard let type = arguments.argument(2).first.flatMap(CollectionType.init),
             let edits = Edits(adding: elements, to: type)
         else { throw .syntax }

@@ -37,7 +37,7 @@ enum ValueTransfer {
             summary: "Delete a collection if its elements and expiry still are those given",
             isInternal: true,
             run: .key(deleteCollection)),
-        KeyRestore.spec,
+        KeyRestore.spec, KeyComparison.compare, KeyComparison.supplement,
     ]
 
     /// A value as `martlet.read` returned it.

@@ -60,19 +60,9 @@ public final class BackupCut {
             return "region \(region) does not serve data"
         }
         let regions = region.map { [$0] } ?? topology.regions.all.map(\.name)
-        let counts = topology.tiers.counts.levels + (topology.tiers.next?.levels ?? [])
-        for partition in topology.partitioning.all {
-            let row = topology.placement.replicas(of: partition)
-            let groups = regions.map { name in row.filter { topology.member($0)?.region == name } }
-            for replicas in groups.flatMap({ group in counts.map { Array(group.prefix($0)) } }) {
-                let absent = replicas.filter { active.contains($0) && !present.contains($0) }
-                guard !absent.isEmpty, 2 * replicas.count(where: present.contains) <= replicas.count
-                else { continue }
-                return "a backup needs a majority of each key's replicas, and so needs "
-                    + absent.sorted().named
-            }
-        }
-        return nil
+        let absent = topology.absentReplicas(leavingNoMajority: present, in: regions)
+        return absent.isEmpty
+            ? nil : "a backup needs a majority of each key's replicas, and so needs " + absent.named
     }
 
     private func send() {

@@ -3,6 +3,7 @@ internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletInjection
 internal import MartletMembership
+internal import MartletRESP
 
 /// One loop's part in a `BackupCut`. It holds writes under a lease, so a coordinator that fails
 /// cannot keep them waiting. Confined to its loop.
@@ -26,12 +27,28 @@ final class WriteBarrier {
     /// At most one for each driver, and one for each turn of a blocked client.
     private var held: [() -> Void] = []
     private(set) var holdsCommits = false
+    /// Sessions whose flush waits for a cut, which therefore must not wait for their `MULTI`
+    /// blocks.
+    private var flushing: Set<ObjectIdentifier> = []
 
     init(_ desk: ClientDesk) { self.desk = desk }
 
     var isClosed: Bool { cut != nil }
 
     func whenOpen(_ work: @escaping () -> Void) { held.append(work) }
+
+    /// Runs `flush` once a snapshot is taken, or at once if snapshots are off. A failure is the
+    /// reply.
+    func afterSnapshot(
+        for session: ClientSession, answering number: UInt64, flush: @escaping () -> Void
+    ) {
+        flushing.insert(ObjectIdentifier(session))
+        func finish(_ reply: Reply) {
+            flushing.remove(ObjectIdentifier(session))
+            if reply == .ok { flush() } else { desk.sessions.complete(number, reply) }
+        }
+        if !desk.host.takeSnapshot(done: finish) { finish(.ok) }
+    }
 
     /// Repeated for as long as the result is `waiting`.
     func take(_ request: CutRequest) -> Progress {
@@ -47,8 +64,9 @@ final class WriteBarrier {
         if injected(.cutsDuringCommits) { return .done }
         switch request.step {
         case .holdCommands:
-            let isBusy = (desk.sessions.all + desk.sessions.lingering).contains(
-                where: \.isWritingKeyByKey)
+            let isBusy = (desk.sessions.all + desk.sessions.lingering).contains {
+                $0.isWritingKeyByKey && !flushing.contains(ObjectIdentifier($0))
+            }
             return isBusy ? .waiting("a command is writing several keys") : .done
         case .holdCommits:
             holdsCommits = true

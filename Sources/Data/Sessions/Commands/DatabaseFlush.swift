@@ -19,9 +19,9 @@ final class DatabaseFlush {
     private var usesAllReplicas = true
     private var hasBegunDeleting = false
 
-    init(_ session: ClientSession) {
-        self.session = session
-        sequence = session.deferReply()
+    /// - Parameter sequence: of the reply that is reserved for it.
+    init(_ session: ClientSession, _ sequence: UInt32) {
+        (self.session, self.sequence) = (session, sequence)
         session.desk.feed.noteDatabaseFlush()
         scan = PageScan(
             positions: Position(rawValue: 0)...Position(rawValue: .max),

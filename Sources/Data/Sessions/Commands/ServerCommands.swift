@@ -85,16 +85,22 @@ struct ServerCommands: CommandHandler {
                     "ERR FLUSHALL and FLUSHDB delete data on all nodes and are disabled: "
                         + "CONFIG SET flush yes enables them"))
         }
-        // Also below the level of databases: this node's topology may be out of date.
-        guard ofAllDatabases else { return DatabaseFlush(session).readPage() }
-        if let defect = desk.host.clockDefect {
+        if ofAllDatabases, let defect = desk.host.clockDefect {
             return answer(.error("CLOCK", .notDone, "\(defect): it cannot run FLUSHALL"))
         }
+        let number = reserveReply()
+        desk.barrier.afterSnapshot(for: session, answering: number) { [self] in
+            // Also below the level of databases: this node's topology may be out of date.
+            guard !ofAllDatabases else { return flushAll(answering: number) }
+            DatabaseFlush(session, RequestNumber(rawValue: number).sequence).readPage()
+        }
+    }
+
+    private func flushAll(answering number: UInt64) {
         // The clocks of the nodes that adopt it go on behind it.
         let stamp = FlushStamp.next(
             nowMs: desk.host.now.wallMs, boundMs: UInt64(desk.configuration.clockDriftMsMax),
             after: desk.host.topology.flushStamp)
-        let number = reserveReply()
         let node = desk.node
         // The first of the two replies counts.
         let isAnswered = desk.shared.locks.protect(false)

@@ -40,6 +40,9 @@ public protocol ClientHost: AnyObject {
     var cutState: CutState { get }
     /// Keeps what all shards have written so far, for a backup. `done` runs on any thread.
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void)
+    /// Takes a snapshot of the cluster before a flush. `done` gets OK or an error.
+    /// Returns false, without calling it, if snapshots are off.
+    func takeSnapshot(done: @escaping (Reply) -> Void) -> Bool
     /// Reads a page of this node's own records, on a worker.
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void)
     /// Those of this loop's shard; nil while they cannot be read.

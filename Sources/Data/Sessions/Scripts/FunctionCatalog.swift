@@ -17,7 +17,7 @@ public struct FunctionCatalog: Sendable {
     }
 
     public struct Entry: Sendable {
-        let name: String
+        public let name: String
         let stamp: UInt64
         /// Empty in a tombstone.
         var code: [UInt8] = []

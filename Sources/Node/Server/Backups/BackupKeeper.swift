@@ -17,7 +17,8 @@ final class BackupKeeper: Sendable {
         let files: PinnedFiles
         let epoch: UInt64
         /// In seconds since 1970.
-        let time: Int
+        var time: Int
+        let keys: Int?
         let sinceNs = SystemClock.monotonicNs()
     }
 
@@ -32,13 +33,14 @@ final class BackupKeeper: Sendable {
         /// The running and the latest finished ones, in the order in which they began or ended.
         var operations: [BackupOperation] = []
         var lastNumber = 0
-        /// When a schedule has last asked something of this node.
+        /// When a member has last asked this node for a step of a backup.
         var askedNs = SystemClock.monotonicNs()
         /// When the last task in the lane of changes has ended.
         var changedNs: UInt64 = 0
         var isClosed = false
-        var pin: Pin?
-        var upload: Upload?
+        /// The latest of each, since snapshots are taken beside a backup.
+        var pins: [Pin] = []
+        var uploads: [Upload] = []
 
         var running: [BackupOperation] { operations.filter(\.isRunning) }
 
@@ -49,18 +51,20 @@ final class BackupKeeper: Sendable {
     static let word = Array("martlet.backup".utf8)
     /// No space is freed while files are pinned.
     private static let pinNsMax: UInt64 = 60_000_000_000
-    private static let listingsMax = 8
-    /// Their senders poll five times a second.
+    /// Of listings, of snapshots, and of the pins and uploads that wait for their next step.
+    static let pendingMax = 8
+    /// In each lane. Their senders poll five times a second.
     private static let finishedMax = 16
 
     let services: NodeServices
     let node: Int
     let history: BackupHistory
+    let parts: PartServer
     let state = Mutex(State())
     /// By lane.
     private let threads = BackupOrder.Lane.allCases.map {
         WorkerPool(
-            name: "backup-\($0)", threads: 1, queueMax: BackupKeeper.listingsMax, isBackground: true
+            name: "backup-\($0)", threads: 1, queueMax: BackupKeeper.pendingMax, isBackground: true
         )
     }
     /// RocksDB's flush cannot be cancelled, so tasks wait for it here.
@@ -68,12 +72,15 @@ final class BackupKeeper: Sendable {
 
     init(_ services: NodeServices, node: Int) {
         (self.services, self.node, history) = (services, node, BackupHistory(services))
+        parts = PartServer(services)
     }
 
-    /// Of that operation if it is known. Otherwise of the most important running one, or the last.
+    /// Of that operation if it is known. Otherwise of the most important running one or the last,
+    /// but of no snapshot.
     func report(of number: Int? = nil) -> BackupReport {
-        let all = state.withLock { $0.operations }
+        var all = state.withLock { $0.operations }
         if let wanted = all.first(where: { $0.number == number }) { return wanted.report }
+        all.removeAll { $0.lane == .snapshot }
         let running = all.filter(\.isRunning).min { $0.lane.rawValue < $1.lane.rawValue }
         guard let shown = running ?? all.last else { return BackupReport(node: node) }
         var report = shown.report
@@ -82,15 +89,23 @@ final class BackupKeeper: Sendable {
     }
 
     func begin(_ order: BackupOrder) throws(AdminError) -> BackupReport {
+        var needsSixthLevel = order.isAboutSnapshots
+        if case .restore(let selection) = order.task, selection.needsSixthLevel {
+            needsSixthLevel = true
+        }
+        guard !needsSixthLevel || services.reachability.current.topology.featureLevel >= .sixth
+        else {
+            throw .refused("this needs feature level 6: finalize the upgrade")
+        }
         guard
-            BackupLocation.isBucket(order.directory)
+            order.isAboutSnapshots || BackupLocation.isBucket(order.directory)
                 || !FileSystem.isWithin(
                     order.directory, services.configuration.current.dataDirectory)
         else {
             throw .refused("the backup location must be outside the data directory")
         }
         let admission = state.withLock { state -> Result<BackupReport, AdminError> in
-            if let activity = Self.obstacle(to: order.task, state) {
+            if let activity = Self.obstacle(to: order, state) {
                 return .failure(
                     .unavailable(
                         "node \(node) is \(activity): wait for it, or stop it with 'martletctl "
@@ -109,9 +124,12 @@ final class BackupKeeper: Sendable {
         return try admission.get()
     }
 
-    private static func obstacle(to task: BackupOrder.Task, _ state: State) -> String? {
-        let count = state.running.count { $0.lane == task.lane }
-        switch task {
+    private static func obstacle(to order: BackupOrder, _ state: State) -> String? {
+        let count = state.running.count { $0.lane == order.lane }
+        guard order.lane != .snapshot else {
+            return count >= pendingMax ? "busy with other snapshots" : nil
+        }
+        switch order.task {
         // Such a backup would show half of the restore, and take the place of a better one.
         case .make where state.isRunning(.restore), .prepare where state.isRunning(.restore):
             return "restoring a backup"
@@ -119,7 +137,7 @@ final class BackupKeeper: Sendable {
             return count > 0 ? "running another backup" : nil
         case .restore: return count > 0 ? "restoring a backup" : nil
         case .check, .checkNumber: return count > 0 ? "checking a backup" : nil
-        case .list, .listOwn: return count >= listingsMax ? "busy with other listings" : nil
+        case .list, .listOwn: return count >= pendingMax ? "busy with other listings" : nil
         }
     }
 
@@ -130,15 +148,17 @@ final class BackupKeeper: Sendable {
                 operation.stopReason.flatMap { error.reason.hasPrefix($0) ? nil : $0 }
                 ?? error.reason
         }
-        if let reason { services.log.error("a backup has failed", ["reason": .text(reason)]) }
+        // Whoever takes a snapshot reports its failure, and not every minute.
+        if let reason, operation.lane != .snapshot {
+            services.log.error("a backup has failed", ["reason": .text(reason)])
+        }
         state.withLock { state in
             if operation.lane == .change { state.changedNs = SystemClock.monotonicNs() }
             operation.finish(failure: reason)
             state.operations = state.operations.filter { $0 !== operation } + [operation]
-            if state.operations.count(where: { !$0.isRunning }) > Self.finishedMax,
-                let oldest = state.operations.firstIndex(where: { !$0.isRunning })
-            {
-                state.operations.remove(at: oldest)
+            let finished = state.operations.filter { !$0.isRunning && $0.lane == operation.lane }
+            if finished.count > Self.finishedMax {
+                state.operations.removeAll { $0 === finished[0] }
             }
         }
     }
@@ -163,15 +183,23 @@ final class BackupKeeper: Sendable {
         state.withLock { $0.isRunning(.change) || $0.changedNs >= sinceNs }
     }
 
-    /// Serves the request of a node's schedule, as the admin port would.
+    /// Serves the request of another member, as the admin port would.
     func serve(_ method: [UInt8], _ order: [UInt8]) -> Reply {
-        state.withLock { $0.askedNs = SystemClock.monotonicNs() }
         do throws(AdminError) {
             let method = String(decoding: method, as: UTF8.self)
             let number = (try? JSON(parsing: order))?["operation"]?.integer
             let result =
                 try method == "POST"
                 ? begin(BackupOrder(order)) : method == "DELETE" ? stop(number) : report(of: number)
+            let subject = method == "POST" ? result.figures["operation"] : number
+            state.withLock { state in
+                guard
+                    state.operations.contains(where: {
+                        $0.number == subject && $0.lane != .snapshot
+                    })
+                else { return }
+                state.askedNs = SystemClock.monotonicNs()
+            }
             return .bulk(Array(result.json.text.utf8))
         } catch {
             return .error("ERR", .notDone, error.description.printable)
@@ -181,7 +209,7 @@ final class BackupKeeper: Sendable {
     /// Before the storage is closed.
     func shutdown() {
         let running = state.withLock {
-            ($0.isClosed, $0.pin) = (true, nil)
+            ($0.isClosed, $0.pins) = (true, [])
             return $0.running
         }
         for operation in running { operation.stop("the node is stopping", isUrgent: true) }
@@ -201,30 +229,36 @@ final class BackupKeeper: Sendable {
 
     // MARK: Pinned files
 
-    func makePin(for cut: Int?, epoch: UInt64) throws(StorageError) -> Pin {
+    func makePin(for cut: Int?, epoch: UInt64, keys: Int?) throws(StorageError) -> Pin {
         Pin(
             cut: cut,
             files: try PinnedFiles(
                 of: services.database, in: services.configuration.current.dataDirectory),
-            epoch: epoch, time: history.nowSeconds)
+            epoch: epoch, time: history.nowSeconds, keys: keys)
     }
 
     /// Keeps the files for the order that uploads them. Blocks.
-    func pin(for cut: UInt64, epoch: UInt64) -> Reply {
+    func pin(for cut: UInt64, epoch: UInt64, keys: Int?) -> Reply {
         do {
-            let pin = try makePin(for: Int(clamping: cut), epoch: epoch)
-            state.withLock { if !$0.isClosed { $0.pin = pin } }
+            let pin = try makePin(for: Int(clamping: cut), epoch: epoch, keys: keys)
+            state.withLock {
+                if !$0.isClosed { $0.pins = $0.pins.suffix(Self.pendingMax - 1) + [pin] }
+            }
             return .ok
         } catch {
             return .error("ERR", .notDone, error.reason.printable)
         }
     }
 
-    func releaseUnusedPin() {
+    func takePin(for cut: Int) -> Pin? {
+        state.withLock { state in
+            state.pins.lastIndex { $0.cut == cut }.map { state.pins.remove(at: $0) }
+        }
+    }
+
+    func releaseUnusedPins() {
         state.withLock {
-            if let pin = $0.pin, SystemClock.monotonicNs() > pin.sinceNs + Self.pinNsMax {
-                $0.pin = nil
-            }
+            $0.pins.removeAll { SystemClock.monotonicNs() > $0.sinceNs + Self.pinNsMax }
         }
     }
 }

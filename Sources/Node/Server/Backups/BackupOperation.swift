@@ -23,7 +23,7 @@ final class BackupOperation: Sendable {
         report.folder = order.directory + "/" + BackupPart.folder(ofNode: order.node ?? node)
         report.figures["operation"] = number
         switch order.task {
-        case .make(let name), .prepare(let name), .upload(let name, _, _):
+        case .make(let name), .prepare(let name), .upload(let name, _, _, _):
             (report.state, report.name) = (.copying, name)
         case .cut, .commit, .restore: report.state = .copying
         case .check(let name): (report.state, report.name) = (.checking, name ?? "")
@@ -33,7 +33,7 @@ final class BackupOperation: Sendable {
         state = Mutex(State(report: report))
     }
 
-    var lane: BackupOrder.Lane { order.task.lane }
+    var lane: BackupOrder.Lane { order.lane }
     var isRunning: Bool { state.withLock { $0.report.isUnderWay } }
     private var elapsedMs: Int { Int((SystemClock.monotonicNs() - begunNs) / 1_000_000) }
 

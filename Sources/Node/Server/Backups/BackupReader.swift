@@ -1,4 +1,3 @@
-internal import MartletBackupStore
 internal import MartletBackups
 internal import MartletEngine
 internal import MartletEssentials
@@ -42,35 +41,37 @@ struct BackupReader {
     }
 
     let topology: Topology
+    /// The members whose parts could be opened.
+    let nodes: [Int]
     private let parts: [Part]
     private let tolerate: Tolerating
 
+    /// - Parameter skip: throws the error, unless the restore can do without that part.
     init(
-        _ choice: BackupChoice, in store: any ObjectStore, _ cache: ChunkCache,
-        _ progress: ChunkedFolder.Progress, tolerate: @escaping Tolerating
+        _ choice: BackupChoice, open: (BackupPart) throws(StorageError) -> BackupFiles,
+        skip: Tolerating, tolerate: @escaping Tolerating
     ) throws(StorageError) {
-        var (parts, topologies) = ([Part](), [Topology]())
+        var (parts, topologies, nodes) = ([Part](), [Topology](), [Int]())
+        var failure: StorageError?
         for part in choice.parts {
-            let folder = MemberFolder(part.folder, in: store)
-            do throws(StorageError) { try folder.verifyEarlier(part.number, progress) } catch {
-                try tolerate(error)
-            }
             do throws(StorageError) {
-                let database = try folder.open(part.number, cache)
+                let database = try BackupDatabase(open(part))
                 var reader = ByteReader(try database.read(NodeFactKey.topology, from: .meta) ?? [])
                 guard let topology = try? Topology(from: &reader) else {
-                    throw .corrupt(reason: "\(folder.title): the backup has no topology")
+                    throw .corrupt(reason: "\(database.title): the backup has no topology")
                 }
                 parts.append(Part(database))
                 topologies.append(topology)
+                nodes.append(part.node ?? 0)
             } catch {
-                try tolerate(error)
+                try skip(error)
+                failure = failure ?? error
             }
         }
         guard let latest = topologies.max(by: { $0.epoch < $1.epoch }) else {
-            throw .corrupt(reason: "\(store.title): no member's backup can be read")
+            throw .corrupt(reason: "no member's backup can be read: \(failure?.reason ?? "")")
         }
-        (topology, self.parts, self.tolerate) = (latest, parts, tolerate)
+        (topology, self.nodes, self.parts, self.tolerate) = (latest, nodes, parts, tolerate)
     }
 
     var databases: [BackupDatabase] { parts.map(\.database) }

@@ -5,8 +5,6 @@ internal import MartletEssentials
 internal import MartletLogging
 internal import MartletMembership
 internal import MartletPlatform
-internal import MartletRESP
-internal import MartletSessions
 internal import MartletSettings
 internal import Synchronization
 
@@ -14,10 +12,9 @@ internal import Synchronization
 ///
 /// There is no election. A node waits longer the more members with lower numbers it can reach, and
 /// for as long as another is giving it orders. If two start together, one finds a member busy.
-final class BackupSchedule: BackupTransport, Sendable {
-    private static let staggerSeconds = 5
+final class BackupSchedule: Sendable {
+    static let staggerSeconds = 5
     private static let retrySecondsMax = 60
-    private static let timeoutMs: UInt64 = 10_000
 
     private let keeper: BackupKeeper
     private let stopped = Latch<Void>()
@@ -31,7 +28,7 @@ final class BackupSchedule: BackupTransport, Sendable {
         _ = thread.submit { [self] in
             var retryNs: UInt64 = 0
             while stopped.wait(timeoutMs: 1000) == nil {
-                keeper.releaseUnusedPin()
+
                 let configuration = services.configuration.current
                 guard SystemClock.monotonicNs() >= retryNs, isDue(configuration) else { continue }
                 if awaitsKeys(configuration) {
@@ -85,7 +82,8 @@ final class BackupSchedule: BackupTransport, Sendable {
         let topology = services.reachability.current.topology
         var run = BackupRun(
             configuration.backupDestination, cluster: topology.clusterID.description,
-            nodes: topology.activeMembers.map { Int($0.number.rawValue) }, self)
+            nodes: topology.activeMembers.map { Int($0.number.rawValue) },
+            PeerBackupTransport(keeper: keeper, stopped: stopped))
         do throws(BackupRun.Failure) {
             let made = try run.make(
                 named: nil, keeping: configuration.backupsKept, isAtOneInstant: true)
@@ -95,6 +93,14 @@ final class BackupSchedule: BackupTransport, Sendable {
                     "name": .text(made.name), "members": .integer(made.reports.count),
                     "pause_ms": .integer(made.pauseMs ?? 0),
                 ])
+            for report in run.leftOut {
+                services.log.warn(
+                    "a scheduled backup has left out a member",
+                    [
+                        "node": .integer(report["node"]?.integer ?? 0),
+                        "reason": .text(report["reason"]?.string ?? ""),
+                    ])
+            }
             if made.pruned?.isVersioned == true,
                 !hasNotedVersioning.exchange(true, ordering: .relaxed)
             {
@@ -105,33 +111,5 @@ final class BackupSchedule: BackupTransport, Sendable {
             keeper.history.failures.add(1, ordering: .relaxed)
             services.log.error("a scheduled backup has failed", ["reason": .text(error.reason)])
         }
-    }
-
-    // MARK: BackupTransport
-
-    var newName: String { SystemClock.stamp }
-
-    func pause(ms: Int, _ reports: [JSON]) { _ = stopped.wait(timeoutMs: UInt64(ms)) }
-
-    func ask(_ node: Int, _ method: String, _ order: JSON?) throws(BackupRun.Failure) -> JSON {
-        guard stopped.wait(timeoutMs: 0) == nil else {
-            throw BackupRun.Failure("the node that runs the scheduled backup is stopping")
-        }
-        let (words, latch) = (
-            [BackupKeeper.word, Array(method.utf8), Array((order ?? .null).text.utf8)],
-            Latch<Reply>()
-        )
-        if node == keeper.node {
-            latch.open(keeper.serve(words[1], words[2]))
-        } else {
-            services.onDesk(0) {
-                $0.ask(NodeNumber(rawValue: UInt16(node)), words, timeoutMs: Self.timeoutMs) {
-                    latch.open($0 ?? .null)
-                }
-            }
-        }
-        let reply = latch.wait(timeoutMs: 2 * Self.timeoutMs)
-        if case .bulk(let text) = reply, let report = try? JSON(parsing: text) { return report }
-        throw BackupRun.Failure(reply?.errorLine?.message ?? "no response")
     }
 }

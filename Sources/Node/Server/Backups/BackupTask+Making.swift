@@ -16,6 +16,8 @@ extension BackupTask {
     private static let cutTimeoutMs: UInt64 = 10_000
     /// Without writes, nothing else shows that the disk hangs.
     private static let flushNsMax: UInt64 = 120_000_000_000
+    /// Snapshots share a WAL, so they flush only to bound what a restore replays into its memory.
+    private static let replayBytesMax: UInt64 = 32 << 20
 
     private func refusal(_ reason: String, _ cause: BackupReport.Cause) -> StorageError {
         report { $0.cause = cause }
@@ -28,10 +30,21 @@ extension BackupTask {
             throw refusal(
                 "this node has unverified partitions: wait until it is ready", .unverified)
         }
+        if order.isAboutSnapshots {
+            if let shortage = try SnapshotKeeper.shortage(services) {
+                throw refusal(shortage, .diskLow)
+            }
+            try LinkedFolder(BackupPart.folder(ofNode: keeper.node), in: store.title).create()
+        }
         guard try !ownParts().contains(where: { $0.note?.name == name && !$0.isPending }) else {
             throw refusal("\(folder.title) already has a backup '\(name)'", .nameTaken)
         }
         try noteCopied(0, isCopied: false)
+        guard
+            !order.isAboutSnapshots
+                || services.storage.statistics.memtableBytes > Self.replayBytesMax
+                || services.reachability.current.isDiskStalled
+        else { return }
         try flush()
     }
 
@@ -68,7 +81,10 @@ extension BackupTask {
                 ?? .failed("the event loop does not respond")
             {
             case .made(let pauseMs):
-                return report { ($0.figures["cut"], $0.figures["pause_ms"]) = (Int(id), pauseMs) }
+                let figures = [
+                    "cut": Int(id), "pause_ms": pauseMs, "time": keeper.history.nowSeconds,
+                ]
+                return report { $0.figures.merge(figures) { $1 } }
             case .refused(let reason): throw .refused(reason: reason)
             case .failed(let failure): reason = failure
             }
@@ -78,10 +94,11 @@ extension BackupTask {
         throw .refused(reason: "writes could not be paused in \(Self.cutsMax) attempts: \(reason)")
     }
 
-    func upload(_ name: String, cut: Int, members: [Int]) throws(StorageError) {
-        guard let pin = keeper.state.withLock({ $0.pin?.cut == cut ? $0.pin.take() : nil }) else {
+    func upload(_ name: String, cut: Int, members: [Int], time: Int?) throws(StorageError) {
+        guard var pin = keeper.takePin(for: cut) else {
             throw .refused(reason: "the backup's files are no longer pinned: run the backup again")
         }
+        pin.time = time ?? pin.time
         try upload(pin, note(name, epoch: pin.epoch, members: members))
     }
 
@@ -93,15 +110,34 @@ extension BackupTask {
 
     private func upload(_ pin: BackupKeeper.Pin, _ note: BackupNote) throws(StorageError) {
         var note = note
-        note.cut = pin.cut
+        (note.cut, note.keys) = (pin.cut, pin.keys)
         let (parts, size) = (try ownParts(), pin.files.files.reduce(0) { $0 + $1.size })
         let upload = BackupKeeper.Upload(
             header: BackupManifest(note: note, time: pin.time),
-            number: (parts.map(\.number).max() ?? 0) + 1, directory: order.directory)
+            number: max(
+                (parts.map(\.number).max() ?? 0) + 1, order.isAboutSnapshots ? pin.time : 0),
+            directory: order.directory)
         report { $0.figures["total_bytes"] = size }
+        if let linked = folder.linked {
+            try linked.add(pin.files, as: upload.header, number: upload.number)
+        } else {
+            try copy(pin.files, as: upload)
+        }
+        keeper.state.withLock {
+            $0.uploads = $0.uploads.suffix(BackupKeeper.pendingMax - 1) + [upload]
+        }
+        show(
+            parts + [
+                BackupPart(
+                    folder: "", number: upload.number, time: pin.time, note: note,
+                    files: pin.files.files.count, bytes: size)
+            ])
+    }
+
+    private func copy(_ files: PinnedFiles, as upload: BackupKeeper.Upload) throws(StorageError) {
         do throws(StorageError) {
             let renewed = try folder.chunked.upload(
-                pin.files, as: upload.header, number: upload.number, noteCopied)
+                files, as: upload.header, number: upload.number, noteCopied)
             if renewed > 0 {
                 report { $0.figures["archived_chunks"] = renewed }
                 services.log.warn(
@@ -114,23 +150,20 @@ extension BackupTask {
             if case .full = error { try folder.chunked.collectGarbage() }
             throw error
         }
-        keeper.state.withLock { $0.upload = upload }
-        show(
-            parts + [
-                BackupPart(
-                    folder: "", number: upload.number, time: pin.time, note: note,
-                    files: pin.files.files.count, bytes: size)
-            ])
     }
 
     func commit(_ cut: Int?) throws(StorageError) {
-        guard let upload = keeper.state.withLock({ $0.upload }), upload.header.note.cut == cut,
-            upload.directory == order.directory
+        let uploads = keeper.state.withLock { $0.uploads }
+        guard
+            let upload = uploads.last(where: {
+                $0.header.note.cut == cut && $0.directory == order.directory
+            })
         else {
             throw .refused(reason: "the node has not uploaded this backup")
         }
-        try folder.chunked.commit(upload.header, number: upload.number)
         report { $0.name = upload.header.note.name }
+        if let linked = folder.linked { return try linked.commit(upload.number) }
+        try folder.chunked.commit(upload.header, number: upload.number)
         if cut != nil { keeper.history.note(time: upload.header.time, in: order.directory) }
         do throws(StorageError) {
             try folder.chunked.collectGarbage()
@@ -160,7 +193,7 @@ extension BackupTask {
         let note = note(
             name, epoch: before.epoch, members: before.activeMembers.map { Int($0.number.rawValue) }
         )
-        let pin = try keeper.makePin(for: nil, epoch: note.epoch)
+        let pin = try keeper.makePin(for: nil, epoch: note.epoch, keys: nil)
         try checkEpoch(of: note)
         try upload(pin, note)
         try commit(nil)

@@ -23,7 +23,7 @@ final class BackupTask {
     init(_ operation: BackupOperation, _ keeper: BackupKeeper) throws(StorageError) {
         (self.operation, self.keeper) = (operation, keeper)
         store = try MemberFolder.store(
-            at: operation.order.directory, keeper.services.configuration.current
+            for: operation.order, keeper.services.configuration.current
         ) { operation.stopReason != nil }
     }
 
@@ -39,8 +39,8 @@ final class BackupTask {
 
             return try prepare(name)
         case .cut(let members, let region): return try cut(members, in: region)
-        case .upload(let name, let cut, let members):
-            return try upload(name, cut: cut, members: members)
+        case .upload(let name, let cut, let members, let time):
+            return try upload(name, cut: cut, members: members, time: time)
         case .commit(let cut): return try commit(cut)
         case .restore(let selection): return try OnlineRestore(selection, self).run()
         case .make(let name): try makeAlone(name)
@@ -71,7 +71,7 @@ final class BackupTask {
         report {
             $0.parts = parts
             if !inUse.isEmpty { $0.details["in_use"] = .array(inUse.map(JSON.string)) }
-            if hasChanged { $0.figures["concurrent_changes"] = 1 }
+            if hasChanged || order.isAboutSnapshots { $0.figures["concurrent_changes"] = 1 }
         }
         show(parts.filter { $0.folder == BackupPart.folder(ofNode: owner) })
     }
@@ -141,7 +141,9 @@ final class BackupTask {
         }
         let nowNs = SystemClock.monotonicNs()
         if nowNs - lookedNs > Self.lookNs {
-            (lookedNs, bytesPerSecond) = (nowNs, max(1, services.leaseBackgroundRate()))
+            // Missing keys are as urgent as a missing replica.
+            let least = order.lane == .restore ? services.configuration.current.busyStreamRate : 1
+            (lookedNs, bytesPerSecond) = (nowNs, max(least, services.leaseBackgroundRate()))
         }
         // What a pause has cost is not made up for.
         dueNs = max(dueNs, nowNs - min(nowNs, Self.lookNs))

@@ -1,16 +1,21 @@
+internal import MartletAdmin
 internal import MartletBackupStore
 internal import MartletBackups
 internal import MartletSettings
 internal import MartletStorage
 
-/// One member's backups, in chunks or in the format of feature levels 1 to 3. Both kinds share one
-/// sequence of numbers.
+/// One member's snapshots, or its backups. Those are in chunks or in the format of feature levels 1
+/// to 3, and both kinds share one sequence of numbers.
 struct MemberFolder {
     let chunked: ChunkedFolder
+    /// Nil unless it holds snapshots.
+    let linked: LinkedFolder?
+
     private let hasEarlierFormat: Bool
 
     init(_ name: String, in store: any ObjectStore) {
         chunked = ChunkedFolder(name, in: store)
+        linked = store.directory.map { LinkedFolder(name, in: $0) }.flatMap { $0.exists ? $0 : nil }
         hasEarlierFormat = store.directory != nil && BackupFolder.isThere(in: chunked.title)
     }
 
@@ -31,6 +36,15 @@ struct MemberFolder {
             configuration.s3CredentialsFile, configuration.s3CAFile
         )
         return try S3Store(bucket: bucket, prefix: prefix, settings, isCancelled: isCancelled)
+    }
+
+    /// The same for the location of an order, which may stand for the snapshots.
+    static func store(
+        for order: BackupOrder, _ configuration: Configuration, isCancelled: @escaping () -> Bool
+    ) throws(StorageError) -> any ObjectStore {
+        try store(
+            at: order.isAboutSnapshots ? configuration.snapshotDirectory : order.directory,
+            configuration, isCancelled: isCancelled)
     }
 
     /// The backups of all members.
@@ -62,6 +76,7 @@ struct MemberFolder {
 
     /// Oldest first.
     func parts() throws(StorageError) -> [BackupPart] {
+        if let linked { return try linked.parts() }
         var earlier: [BackupPart] = []
         do throws(StorageError) {
             if hasEarlierFormat { earlier = try BackupFolder.open(title).parts }
@@ -85,7 +100,9 @@ struct MemberFolder {
     }
 
     func verify(_ number: Int, _ progress: ChunkedFolder.Progress) throws(StorageError) {
-        if try !verifyEarlier(number, progress) {
+        if let linked {
+            try linked.verify(number, progress)
+        } else if try !verifyEarlier(number, progress) {
             try chunked.verify(chunked.manifest(number), progress)
         }
     }
@@ -103,18 +120,21 @@ struct MemberFolder {
     func extract(_ number: Int, to directory: String, _ progress: ChunkedFolder.Progress)
         throws(StorageError)
     {
+        if let linked { return try linked.extract(number, to: directory, progress) }
         if let (folder, backup) = try earlier(number) {
             return try folder.extract(backup, to: directory)
         }
         try chunked.extract(chunked.manifest(number), to: directory, progress)
     }
 
-    func open(_ number: Int, _ cache: ChunkCache) throws(StorageError) -> BackupDatabase {
-        if let (folder, backup) = try earlier(number) { return try folder.database(of: backup) }
-        return try cache.open(chunked.manifest(number), in: chunked)
+    func files(_ number: Int, _ cache: ChunkCache) throws(StorageError) -> BackupFiles {
+        if let linked { return try linked.files(number) }
+        if let (folder, backup) = try earlier(number) { return try folder.contents(of: backup) }
+        return cache.open(try chunked.manifest(number), in: chunked)
     }
 
     func remove(_ number: Int) throws(StorageError) {
+        if let linked { return try linked.remove(number) }
         guard let backup = try earlier(number)?.backup else { return try chunked.remove(number) }
         try BackupFolder.openToAdd(title).remove(backup)
     }

@@ -15,7 +15,7 @@ internal import MartletSessions
 internal import MartletSettings
 internal import MartletStorage
 
-/// Writes keys of a backup into the running cluster, as a client would.
+/// Writes keys of a backup into the running cluster, as a client would, or compares them with it.
 ///
 /// A key that the cluster rejects is left out, and the restore fails after all others are written.
 final class OnlineRestore {
@@ -30,7 +30,8 @@ final class OnlineRestore {
 
     private let selection: BackupOrder.Selection
     private let task: BackupTask
-    private var batch: [(key: ObjectKey, restore: KeyRestore)] = []
+    /// Small keys, under their names in the cluster.
+    private var batch: [(key: ObjectKey, object: Object, restore: KeyRestore)] = []
     private var batchBytes = 0
     private var leftOut = LeftOutKeys()
 
@@ -43,41 +44,38 @@ final class OnlineRestore {
     func run() throws(StorageError) {
 
         if let doubt = task.services.founding.doubt { throw .refused(reason: doubt) }
-        let catalog = try MemberFolder.catalog(in: task.store)
-        let choice: BackupChoice
-        do throws(BackupRefusal) {
-            choice = try catalog.chooseForCluster(named: selection.name, of: selection.cluster)
-        } catch {
-            throw .refused(reason: "\(task.store.title): \(error.reason)")
-        }
+        let source = try RestoreSource(selection, task)
+        let choice = source.choice
+        let figures =
+            selection.isDryRun
+            ? ["keys_new", "keys_equal", "keys_differing", "elements_missing"]
+            : ["keys_restored", "keys_skipped"]
+                + (selection.merges ? ["keys_merged", "elements_added"] : [])
         task.report {
             $0.name = choice.name
             $0.details["cluster"] = .string(choice.cluster)
-            for name in ["keys_restored", "keys_skipped", "keys_left_out"] { $0.figures[name] = 0 }
+            for name in figures + ["keys_left_out"] { $0.figures[name] = 0 }
         }
-        let configuration = task.services.configuration.current
-        let cache = try ChunkCache(
-            in: configuration.dataDirectory + "/backup-chunks",
-            freeBytesMin: configuration.diskFloorBytes)
         var (failure, hasBegun) = (StorageError?.none, false)
         do throws(StorageError) {
-            let reader = try BackupReader(choice, in: task.store, cache, task.noteRead) {
-                error throws(StorageError) in throw error
-            }
+            let reader = try source.open()
+            task.report { $0.details["warnings"] = .array(source.warnings.map(JSON.string)) }
             // Nothing is overwritten from a backup that cannot be restored to its end.
-            if selection.replaces {
-                try read(reader, cache, percents: 0..<50) { _, object in
+            let verifies = selection.replaces && !selection.isDryRun
+            if verifies {
+                try read(reader, source, percents: 0..<50) { _, object in
                     _ = KeyRestore.verify(object, nowMs: nowMs)
                 }
             }
-            hasBegun = true
-            try read(reader, cache, percents: (selection.replaces ? 50 : 0)..<100, copy)
+            try task.restoreDefinitions(of: reader, selection)
+            hasBegun = !selection.isDryRun
+            try read(reader, source, percents: (verifies ? 50 : 0)..<100, copy)
             try writeBatch()
         } catch {
             failure = error
         }
         task.report { $0.details["left_out"] = leftOut.json }
-        try cache.clear()
+        try source.close()
         if failure == nil { task.report { $0.figures["percent"] = 100 } }
         guard failure != nil || leftOut.count > 0 else { return }
         let state = hasBegun ? "the restore is incomplete" : "no key was changed"
@@ -94,14 +92,14 @@ final class OnlineRestore {
 
     /// Visits the selected keys. Fails after one whose object has turned out to be corrupt.
     private func read(
-        _ reader: BackupReader, _ cache: ChunkCache, percents: Range<Int>,
+        _ reader: BackupReader, _ source: RestoreSource, percents: Range<Int>,
         _ visit: (ObjectKey, Object) throws(StorageError) -> Void
     ) throws(StorageError) {
-        var (fetched, shown) = (cache.fetchedBytes, -1)
+        var shown = -1
         try reader.forEachKey(where: isSelected, isLenient: false) {
             key, object throws(StorageError) in
             try task.noteRead(
-                cache.fetchedBytes - exchange(&fetched, with: cache.fetchedBytes), isCopied: true)
+                exchange(&source.readBytes, with: 0), isCopied: true)
             let percent = percents.lowerBound + key.percentOfRing * percents.count / 100
             if exchange(&shown, with: percent) != percent {
                 task.report { $0.figures["percent"] = percent }
@@ -110,24 +108,89 @@ final class OnlineRestore {
         }
     }
 
-    private func copy(_ key: ObjectKey, _ object: Object) throws(StorageError) {
+    private func copy(_ original: ObjectKey, _ object: Object) throws(StorageError) {
+        let key = ObjectKey(
+            (selection.newPrefix ?? selection.prefix)
+                + original.bytes.dropFirst(selection.prefix.count),
+            in: selection.newDatabase.map { Database.allCases[$0] } ?? original.database)
         guard let restore = KeyRestore(object, replaces: selection.replaces, nowMs: nowMs),
             !object.isCorrupt
         else { return }
-        guard !restore.hasMore else { return try write(object, to: key) }
-        batch.append((key, restore))
-        batchBytes += object.payloadSize
-        if batch.count >= Self.batchKeysMax || batchBytes >= Self.batchBytesMax {
-            try writeBatch()
+        guard key.bytes.count <= KeyRequest.keySizeMax else {
+            return note(.leftOut("its new name is too long"), of: key)
         }
+        guard !restore.hasMore else {
+            return try selection.isDryRun ? compare([(key, object)]) : write(object, to: key)
+        }
+        batch.append((key, object, restore))
+        batchBytes += object.payloadSize
+        if batch.count >= Self.batchKeysMax || batchBytes >= Self.batchBytesMax { try writeBatch() }
     }
 
     private func writeBatch() throws(StorageError) {
-        let replies = try send(batch.map { ($0.key, $0.restore.first) })
-        for ((key, restore), reply) in zip(batch, replies) {
-            note(restore.result(ofFirst: reply), of: key)
+        defer { (batch, batchBytes) = ([], 0) }
+        guard !selection.isDryRun else { return try compare(batch.map { ($0.key, $0.object) }) }
+        var existing: [(key: ObjectKey, object: Object)] = []
+        for ((key, object, restore), reply) in zip(
+            batch, try send(batch.map { ($0.key, $0.restore.first) }))
+        {
+            let result = restore.result(ofFirst: reply)
+            if isMerged(object, after: result) {
+                existing.append((key, object))
+            } else {
+                note(result, of: key)
+            }
         }
-        (batch, batchBytes) = ([], 0)
+        try compare(existing)
+    }
+
+    private func isMerged(_ object: Object, after result: KeyRestore.Result) -> Bool {
+        selection.merges && result == .skipped && object.showsCollection(nowMs: nowMs)
+    }
+
+    /// Adds the missing elements, unless it is a dry run.
+    private func compare(_ keys: [(key: ObjectKey, object: Object)]) throws(StorageError) {
+        var open = keys.compactMap { key, object in
+            KeyComparison(object, adds: !selection.isDryRun, nowMs: nowMs).map {
+                (key: key, comparison: $0)
+            }
+        }
+        while !open.isEmpty {
+            var commands: [Command] = []
+            for (key, var comparison) in exchange(&open, with: []) {
+                let operation = comparison.next()
+                guard !comparison.isCorrupt else {
+                    throw .corrupt(
+                        reason: "elements of the key \(key.bytes.percentEncoded) are missing")
+                }
+                guard let operation else {
+                    note(comparison, of: key)
+                    continue
+                }
+                commands.append((key, operation))
+                open.append((key, comparison))
+            }
+            for (index, reply) in try send(commands).enumerated() {
+                open[index].comparison.note(reply)
+            }
+        }
+    }
+
+    private func note(_ comparison: KeyComparison, of key: ObjectKey) {
+        count(selection.isDryRun ? "elements_missing" : "elements_added", comparison.missingCount)
+        switch (comparison.verdict, selection.isDryRun) {
+        case (.failed(let reason), _): note(.leftOut(reason), of: key)
+        case (.new, true): count("keys_new")
+        case (.equal, true): count("keys_equal")
+        case (.differing, true): count("keys_differing")
+        case (_, false) where comparison.isConflict:
+            note(.leftOut("it differs, and only hashes, sets and sorted sets are merged"), of: key)
+        case (_, false): count(comparison.missingCount > 0 ? "keys_merged" : "keys_skipped")
+        }
+    }
+
+    private func count(_ figure: String, _ amount: Int = 1) {
+        task.report { $0.figures[figure, default: 0] += amount }
     }
 
     private func write(_ object: Object, to key: ObjectKey) throws(StorageError) {
@@ -143,7 +206,9 @@ final class OnlineRestore {
                 result = .leftOut(PiecewiseRestore.partlyWritten)
             }
             // The parts of a key that expires meanwhile are rejected.
-            if object.isCorrupt || object.isLive(nowMs: nowMs) { note(result, of: key) }
+            if object.isCorrupt || object.isLive(nowMs: nowMs), !isMerged(object, after: result) {
+                note(result, of: key)
+            }
         }
         var hasDeleted = false
         result = try pieces.write(object, within: limits(of: key), nowMs: nowMs) {
@@ -156,19 +221,18 @@ final class OnlineRestore {
             let target = ObjectKey(request.key, in: request.database ?? .zero)
             return try send([(target, request.operation)], awaitsQuota: hasDeleted)[0]
         }
+        if isMerged(object, after: result) { try compare([(key, object)]) }
     }
 
     private func note(_ result: KeyRestore.Result, of key: ObjectKey) {
-        let figure: String
         switch result {
-        case .written: figure = "keys_restored"
-        case .skipped: figure = "keys_skipped"
+        case .written: count("keys_restored")
+        case .skipped: count("keys_skipped")
         case .leftOut(let reason):
             leftOut.add(key.bytes, database: key.database.index, reason: reason)
-            figure = "keys_left_out"
-        case .absent, .corrupt: return
+            count("keys_left_out")
+        case .absent, .corrupt: break
         }
-        task.report { $0.figures[figure, default: 0] += 1 }
     }
 
     // MARK: Limits

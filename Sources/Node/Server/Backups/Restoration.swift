@@ -25,8 +25,11 @@ final class Restoration {
     private var reportedNs = SystemClock.monotonicNs()
     private var directory: String { options.directory }
 
+    /// - Parameter joins: whether the node would ask for admission instead of founding a cluster.
     /// - Parameter begun: called if there is something to restore, which may take long.
-    static func run(_ configuration: Configuration, filesMax: Int, _ log: Log, begun: () -> Void)
+    static func run(
+        _ configuration: Configuration, filesMax: Int, joins: Bool, _ log: Log, begun: () -> Void
+    )
         throws(StartFailure)
     {
         let (directory, text) = (configuration.dataDirectory, configuration.restore)
@@ -43,14 +46,15 @@ final class Restoration {
             do throws(StorageError) { try BackupFolder.beginRestoring(into: directory) } catch {
                 throw RestorePlan.Failure(reason: "'restore': \(error.reason)")
             }
-            try Restoration(configuration, filesMax: filesMax, log).restore()
+            try Restoration(configuration, filesMax: filesMax, joins: joins, log).restore()
         } catch {
             throw StartFailure(
                 Lifecycle.shared.isStopRequested ? "'restore': " + interruption : error.reason)
         }
     }
 
-    private init(_ configuration: Configuration, filesMax: Int, _ log: Log) throws(RestorePlan
+    private init(_ configuration: Configuration, filesMax: Int, joins: Bool, _ log: Log)
+        throws(RestorePlan
         .Failure)
     {
         var source = RestorePlan.Source(
@@ -64,7 +68,7 @@ final class Restoration {
         }
         plan = try RestorePlan(
             source, found.scope, found.catalog,
-            isLenient: configuration.recovery.isWanted, joins: !configuration.join.isEmpty)
+            isLenient: configuration.recovery.isWanted, joins: joins)
         (store, self.configuration, self.log) = (found.store, configuration, log)
         options = Node.storageOptions(configuration, filesMax: filesMax)
     }
@@ -75,12 +79,11 @@ final class Restoration {
     {
         let isStopped = { Lifecycle.shared.isStopRequested }
         let store = try MemberFolder.store(at: path, configuration, isCancelled: isStopped)
-        guard try store.list("").keys.contains(where: ["private", "chunks", "manifests"].contains)
-        else {
-            return (
-                store, .cluster, try MemberFolder.catalog(in: store) { _ in store.directory != nil }
-            )
-        }
+        let names = try store.list("").keys
+        let isMember = names.contains(where: ["private", "chunks", "manifests", "links"].contains)
+        // Folders of these names may be anybody's, so the members' folders decide.
+        let catalog = try MemberFolder.catalog(in: store) { _ in store.directory != nil }
+        guard isMember, catalog.sets.isEmpty else { return (store, .cluster, catalog) }
         let own = BackupFolder.name(of: path)
         let above = String(path.reversed().drop { $0 == "/" }.dropFirst(own.count).reversed())
         let parent = try MemberFolder.store(
@@ -91,6 +94,9 @@ final class Restoration {
 
     private func restore() throws(RestorePlan.Failure) {
         let choice = plan.choice
+        if let warning = choice.warning {
+            log.warn("check which backup is restored", ["reason": .text(warning)])
+        }
         if let defect = choice.defect {
             log.error("restoring from an incomplete backup", ["reason": .text(defect)])
         }
@@ -158,9 +164,16 @@ final class Restoration {
         let cache = try ChunkCache(
             in: BackupFolder.workspace(in: directory) + "/chunks",
             freeBytesMin: configuration.diskFloorBytes)
-        let reader = try BackupReader(
-            plan.choice, in: store, cache,
-            { _, _ throws(StorageError) in try noteProgress(percent: 0) }, tolerate: tolerate)
+        func open(_ part: BackupPart) throws(StorageError) -> BackupFiles {
+            let folder = MemberFolder(part.folder, in: store)
+            do throws(StorageError) {
+                try folder.verifyEarlier(part.number) { _, _ throws(StorageError) in
+                    try noteProgress(percent: 0)
+                }
+            } catch { try tolerate(error) }
+            return try folder.files(part.number, cache)
+        }
+        let reader = try BackupReader(plan.choice, open: open, skip: tolerate, tolerate: tolerate)
         let storage = try RocksDBStorage(options)
         defer { storage.close() }
         if configuration.foundingLevel >= .sixth { storage.partitionIndexes() }

@@ -31,7 +31,18 @@ struct Admittance {
     let noteWait: (String) -> Void
 
     /// Blocks until the node is a member, or may found the cluster.
-    func run(founding rule: Joining.FoundingRule) throws(StartFailure) -> Outcome {
+    ///
+    /// - Parameter isRestored: whether it has the data of another cluster's backup, with which it
+    ///   must not join.
+    func run(founding rule: Joining.FoundingRule, isRestored: Bool) throws(StartFailure) -> Outcome
+    {
+        if isRestored {
+            guard let running = try joining(.look).run(founding: rule) else { return .noCluster }
+            throw StartFailure(
+                "'restore' creates a new cluster, but cluster \(running.clusterID) is running at the "
+                    + "addresses in 'join': stop its nodes and empty their data directories, or use "
+                    + "'martletctl restore'")
+        }
         if configuration.joinsAsNew, description.site == Site() { return try join(founding: rule) }
         guard var topology = try joining(.look).run(founding: rule) else { return .noCluster }
 

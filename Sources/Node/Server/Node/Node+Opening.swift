@@ -119,7 +119,7 @@ extension Node {
                 configuration: configuration, sockets: sockets, seeds: seeds,
                 description: description, life: past.life, log: log
             ) { admin.note(.waitingToJoin(reason: $0)) }
-            switch try admittance.run(founding: rule) {
+            switch try admittance.run(founding: rule, isRestored: isRestored(facts)) {
             case .noCluster: provisionalRole = rule == .ifNoMemberRuns ? .founder : nil
             case .joined(let topology):
                 (joined, provisionalRole) = (topology, .joiner)
@@ -211,6 +211,12 @@ extension Node {
             "\(path): has the remains of a database, but no cluster metadata: if its content was "
                 + "lost, start the node with 'join' and 'recover yes'; to bootstrap a new "
                 + "cluster, empty the directory, or start once with 'found yes'")
+    }
+
+    private static func isRestored(_ facts: NodeFacts) throws(StartFailure) -> Bool {
+        do throws(StorageError) { return try facts.restoredTopology() != nil } catch {
+            throw StartFailure(error.description)
+        }
     }
 
     private static func mayFound(_ facts: NodeFacts) throws(StartFailure) -> Bool {

@@ -31,6 +31,7 @@ public final class Node {
     private let admin: AdminPort
     private let backups: BackupKeeper
     private let schedule: BackupSchedule
+    private let snapshots: SnapshotKeeper
 
     /// Opens everything, joins or founds the cluster if need be, and serves.
     ///
@@ -61,7 +62,11 @@ public final class Node {
         self.sockets = sockets
         self.admin = admin
         configuration = store.current
-        try Restoration.run(configuration, filesMax: descriptors.tableFilesMax, log) {
+        let seeds = configuration.restore.isEmpty ? nil : try JoinList(configuration, sockets)
+        try Restoration.run(
+            configuration, filesMax: descriptors.tableFilesMax,
+            joins: seeds.map { !$0.isFounder && !$0.isFirst } ?? false, log
+        ) {
             admin.note(.restoring)
         }
         let isFirstStart = !FileSystem.exists(configuration.dataDirectory)
@@ -98,6 +103,8 @@ public final class Node {
         }
         backups = BackupKeeper(services, node: Int(number.rawValue))
         schedule = BackupSchedule(backups)
+        snapshots = SnapshotKeeper(backups)
+        services.snapshots.withLock { [snapshots] in $0 = snapshots }
         services.backups.withLock { [backups] in $0 = backups }
         watchSignals()
         admin.note(.startingShards)
@@ -123,8 +130,10 @@ public final class Node {
     public func run() {
         announce()
         schedule.start()
+        snapshots.start()
         Lifecycle.shared.serve()
         schedule.stop()
+        snapshots.stop()
         stop()
     }
 

@@ -46,6 +46,7 @@ final class NodeServices: Sendable {
     let soleCopies = SoleCopyGuard()
     /// Set before the shards start.
     let backups = Mutex<BackupKeeper?>(nil)
+    let snapshots = Mutex<SnapshotKeeper?>(nil)
     let descriptors: Descriptors
     let tls: NodeTLS
     let clients = ClientRegistry()

@@ -41,7 +41,10 @@ struct NodeMetrics {
             + backups + RegionMetrics(readings, state, node: number).all
     }
 
-    private var backups: [Metric] { services.backups.withLock { $0?.history.metrics ?? [] } }
+    private var backups: [Metric] {
+        services.backups.withLock { $0?.history.metrics ?? [] }
+            + services.snapshots.withLock { $0?.metrics ?? [] }
+    }
 
     // MARK: The process
 

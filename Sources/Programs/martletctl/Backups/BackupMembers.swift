@@ -52,7 +52,8 @@ final class BackupMembers: BackupTransport {
     }
 
     /// Whether the cluster makes backups of one instant.
-    var canCut: Bool { status["cluster"]?["feature_level"]?.integer ?? 0 >= Self.consistentLevel }
+    var canCut: Bool { featureLevel >= Self.consistentLevel }
+    var featureLevel: Int { status["cluster"]?["feature_level"]?.integer ?? 0 }
 
     var cluster: String { status["cluster"]?["id"]?.string ?? "" }
 

@@ -11,16 +11,21 @@ enum BackupText {
     }
 
     static func describe(
-        _ made: BackupRun.Made, of members: [Int], in cluster: String, asJSON: Bool
+        _ made: BackupRun.Made, of members: [Int], leftOut: [JSON] = [], in cluster: String,
+        asJSON: Bool
     ) -> String {
         let absent = members.filter { node in !made.reports.contains { $0["node"]?.integer == node }
+        }
+        let reasons = absent.map { node in
+            leftOut.first { $0["node"]?.integer == node }?["reason"]?.string ?? "it is unreachable"
         }
         guard !asJSON else {
             return json(
                 made.reports, made.name,
                 [
                     "pause_ms": made.pauseMs.map(JSON.integer) ?? .null,
-                    "absent": .array(absent.map(JSON.integer)), "cluster": .string(cluster),
+                    "absent": .array(absent.map(JSON.integer)),
+                    "absent_reasons": .array(reasons.map(JSON.string)), "cluster": .string(cluster),
                     "pruned": made.pruned.map(json) ?? .null,
                 ])
         }
@@ -28,8 +33,8 @@ enum BackupText {
         if made.pauseMs == nil, members.count > 1 {
             notes = "\nBelow feature level 4, a backup may contain a partial transaction.\n"
         }
-        for node in absent {
-            notes += "Node \(node) was down or not ready, and was not backed up.\n"
+        for (node, reason) in zip(absent, reasons) {
+            notes += "Node \(node) was not backed up: \(reason.printable).\n"
         }
         if made.renewedChunkCount > 0 {
             notes +=
@@ -106,12 +111,13 @@ enum BackupText {
     private static func list(_ sets: [BackupSet]) -> String {
         var table = Table([
             ("backup", .left), ("node", .right), ("size", .right), ("files", .right),
+            ("keys", .right),
         ])
         for set in sets where !set.isPending {
             for part in set.intactParts {
                 table.append([
                     set.name ?? "", "\(part.node ?? 0)", Figures.bytes(Double(part.bytes)),
-                    "\(part.files)",
+                    "\(part.files)", part.note?.keys.map(String.init) ?? "?",
                 ])
             }
         }
@@ -129,6 +135,7 @@ enum BackupText {
                 "name": set.name.map(JSON.string) ?? .null,
                 "members": .array(set.members.map(JSON.integer)),
                 "defect": set.defect.map(JSON.string) ?? .null, "time": .integer(set.time),
+                "keys": set.keys.map(JSON.integer) ?? .null,
                 "cluster": survey.catalog.cluster(of: set).map(JSON.string) ?? .null,
             ]
         }
@@ -148,7 +155,9 @@ struct BackupProgress {
         func sum(_ field: String) -> Int { reports.reduce(0) { $0 + ($1[field]?.integer ?? 0) } }
         guard reports[0]["percent"] == nil else {
             return say(
-                "\(sum("percent")) %, \(Figures.plural(sum("keys_restored"), "key")) restored")
+                "\(sum("percent")) %"
+                    + (reports[0]["keys_restored"] == nil
+                        ? "" : ", \(Figures.plural(sum("keys_restored"), "key")) restored"))
         }
         let (ready, total) = (reports.count { $0["state"] == "done" }, sum("total_bytes"))
         let share = total > 0 ? "\(100 * sum("done_bytes") / total) %, " : ""

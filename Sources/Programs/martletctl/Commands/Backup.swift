@@ -10,7 +10,8 @@ extension Subcommand {
             Each member writes its data to its own folder in DIRECTORY: s3://BUCKET/PREFIX, or an
             absolute path on its machine or on shared storage. Writes pause briefly, so that the
             backup shows one instant of the cluster. What an earlier or a failed backup has stored
-            is not copied again, and copying is throttled in favor of clients.
+            is not copied again, and copying is throttled in favor of clients. The DIRECTORY
+            'snapshots' stands for the local snapshots, which are hard links and copy nothing.
 
               backup DIRECTORY             make a backup
                 --keep COUNT               … and remove all but the newest complete ones
@@ -37,7 +38,8 @@ extension Subcommand {
                     let made = try run.make(
                         named: words.name, keeping: words.keep, isAtOneInstant: members.canCut)
                     return BackupText.describe(
-                        made, of: members.all, in: members.cluster, asJSON: asJSON)
+                        made, of: members.all, leftOut: run.leftOut, in: members.cluster,
+                        asJSON: asJSON)
                 case .list:
                     let survey = try run.survey()
                     return asJSON

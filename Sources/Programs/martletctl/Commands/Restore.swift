@@ -7,16 +7,20 @@ extension Subcommand {
         name: "restore", synopsis: "restore DIRECTORY ...",
         summary: "Write keys of a backup into the running cluster.",
         details: """
-            The contacted node reads all members' folders in DIRECTORY, a path or
-            s3://BUCKET/PREFIX, and writes the selected keys as a client would. It deletes no key.
-            DIRECTORY@NAME selects an older backup, and DIRECTORY@2026-12-30T14:05 the last one up
-            to that time in UTC.
+            The contacted node reads the members' folders in DIRECTORY, and writes the selected keys
+            as a client would. It deletes no key. DIRECTORY is a path, s3://BUCKET/PREFIX, or
+            'snapshots' for the local snapshots. DIRECTORY@NAME selects an older backup, and
+            DIRECTORY@2026-12-30T14:05 the last one up to that time in UTC.
 
-              --prefix PREFIX      the keys that begin with PREFIX
-              --database NUMBER    the keys of this database
-              --all                all keys
-              --replace            also overwrite the keys that exist, after verifying the backup
-              --cluster ID         the cluster whose backup to take, if DIRECTORY has several
+              --prefix PREFIX        the keys that begin with PREFIX
+              --database NUMBER      the keys of this database
+              --all                  all keys, and the indexes that are missing
+              --dry-run              only count the new, equal and differing keys
+              --merge                also add missing elements to hashes, sets and sorted sets
+              --replace              also overwrite the keys that exist, after verifying the backup
+              --to-prefix PREFIX     write the keys with PREFIX in place of the selected prefix
+              --to-database NUMBER   write the keys of --database into this database
+              --cluster ID           the cluster whose backup to take, if DIRECTORY has several
 
             Keys that the cluster rejects, as a quota does, are left out and listed at the end, and
             the command then fails.
@@ -31,6 +35,13 @@ extension Subcommand {
             guard members.canCut else {
                 throw .failed("a restore into a running cluster needs feature level 4")
             }
+            guard
+                members.featureLevel >= 6
+                    || !order.members.contains(where: { sixthLevelFields.contains($0.name) })
+            else {
+                throw .failed(
+                    "these options of 'restore' need feature level 6: finalize the upgrade")
+            }
             return try members.run(in: directory, isLocal: true) { run throws(BackupRun.Failure) in
                 guard let report = run.restore(order) else {
                     throw BackupRun.Failure("the node is not a cluster member")
@@ -40,7 +51,7 @@ extension Subcommand {
                 let output = (invocation.wantsJSON ? report.text : summary) + "\n"
                 guard report["state"] == "done" else {
                     // An error is one line, so what was done and left out goes to the output.
-                    if report["keys_restored"] != nil { CommandLineTool.write(output) }
+                    if report["keys_left_out"] != nil { CommandLineTool.write(output) }
                     let reason = report["reason"]?.string ?? "not finished"
                     throw BackupRun.Failure(
                         "the restore failed: node \(report["node"]?.integer ?? 0): \(reason)")
@@ -49,17 +60,42 @@ extension Subcommand {
             }
         })
 
+    private static let sixthLevelFields = ["merge", "dry_run", "to_prefix", "to_database"]
+
     private static func restoreSummary(_ report: JSON, own: String) -> String {
-        let (restored, skipped) = (
-            report["keys_restored"]?.integer ?? 0, report["keys_skipped"]?.integer ?? 0
-        )
+        func count(_ field: String) -> Int { report[field]?.integer ?? 0 }
+        func texts(_ field: String) -> [String] {
+            (report[field]?.elements ?? []).map { ($0.string ?? "").printable }
+        }
         let owner = report["cluster"]?.string.map {
             " of " + BackupText.title(ofCluster: $0, own: own)
         }
-        return "Restored \(Figures.plural(restored, "key")) from backup "
-            + "\(report["name"]?.string ?? "")\(owner ?? "")."
-            + (skipped > 0
-                ? "\nSkipped \(Figures.plural(skipped, "existing key")): see --replace." : "")
+        let source = "backup \(report["name"]?.string ?? "")\(owner ?? "")"
+        var lines = ["Restored \(Figures.plural(count("keys_restored"), "key")) from \(source)."]
+        if report["keys_new"] != nil {
+            lines = [
+                "Compared the cluster with \(source), and changed nothing.",
+                "  new        \(count("keys_new")), which a restore writes",
+                "  equal      \(count("keys_equal"))",
+                "  differing  \(count("keys_differing")), which --replace overwrites; --merge adds "
+                    + Figures.plural(count("elements_missing"), "element") + " to them",
+            ]
+        }
+        if report["keys_merged"] != nil {
+            lines.append(
+                "Added \(Figures.plural(count("elements_added"), "element")) to "
+                    + "\(Figures.plural(count("keys_merged"), "existing key")).")
+        }
+        if count("keys_skipped") > 0 {
+            lines.append(
+                "Skipped \(Figures.plural(count("keys_skipped"), "existing key")): see --replace"
+                    + (report["keys_merged"] == nil ? " and --merge." : "."))
+        }
+        lines += texts("indexes_restored").map { "Restored index '\($0)'." }
+        if case let missing = texts("definitions_missing"), !missing.isEmpty {
+            lines += ["Defined in the backup, and not restored:"] + missing.map { "  " + $0 }
+        }
+        return (lines + texts("warnings").map { "Warning: \($0)." }).joined(separator: "\n")
     }
 
     private static func restoreOrder(_ all: ArraySlice<String>) throws(Failure) -> (
@@ -68,17 +104,17 @@ extension Subcommand {
         var (words, fields) = (all, [JSON.Member("step", "restore")])
         var (source, isSelected) = (RestorePlan.Source?.none, false)
         while let word = words.popFirst() {
+            let field = String(word.dropFirst(2)).replacing("-", with: "_")
             switch word {
             case "--all": break
-            case "--replace": fields.append(JSON.Member("replace", true))
-            case "--prefix", "--cluster":
-                let value = try BackupWords.value(of: word, &words)
-                fields.append(JSON.Member(String(word.dropFirst(2)), .string(value)))
-            case "--database":
+            case "--replace", "--merge", "--dry-run": fields.append(JSON.Member(field, true))
+            case "--prefix", "--cluster", "--to-prefix":
+                fields.append(JSON.Member(field, .string(try BackupWords.value(of: word, &words))))
+            case "--database", "--to-database":
                 guard let number = Int(try BackupWords.value(of: word, &words)) else {
-                    throw .usage("'--database' needs a number")
+                    throw .usage("'\(word)' needs a number")
                 }
-                fields.append(JSON.Member("database", .integer(number)))
+                fields.append(JSON.Member(field, .integer(number)))
             default:
                 guard !word.hasPrefix("-"), source == nil else {
                     throw .usage("usage: martletctl restore DIRECTORY ...")
@@ -92,6 +128,13 @@ extension Subcommand {
         }
         guard !all.contains("--all") || !all.contains("--prefix") && !all.contains("--database")
         else { throw .usage("'--all' excludes '--prefix' and '--database'") }
+        let names = fields.map(\.name)
+        guard !names.contains("merge") || !names.contains("replace") else {
+            throw .usage("'--merge' excludes '--replace'")
+        }
+        guard !names.contains("to_database") || names.contains("database") else {
+            throw .usage("'--to-database' needs '--database'")
+        }
         try BackupWords.check(location: source.path)
         return (
             source.path,

@@ -178,6 +178,8 @@ final class SessionHost: ClientHost {
 
     var cutState: CutState { state.plane.cutState }
 
+    func takeSnapshot(done: @escaping (Reply) -> Void) -> Bool { false }
+
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) {
         // A worker does it, some time later.
         loop.after(ms: 1 + UInt64(place.node) * cut % 7) { [self] in

@@ -150,6 +150,7 @@ final class SessionHarness: ClientHost {
     func scan(_ scans: [JournalScan], done: @escaping @Sendable ([ScanOutcome]) -> Void) {
         done(scans.map { _ in .overloaded })
     }
+    func takeSnapshot(done: @escaping (Reply) -> Void) -> Bool { false }
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) { done(.ok) }
     func submit(_ request: WaitRequest) { waitRequests.append(request) }
     func instruct(_ instruction: ShardInstruction) { instructions.append(instruction) }
