@@ -6,17 +6,19 @@ public enum AOFManifest {
     /// The names of the files to replay, in order: the base, then the increments.
     public static func fileNames(in manifest: [UInt8]) throws(RDBError) -> [String] {
         var (bases, increments) = ([String](), [String]())
-        for line in manifest.split(separator: UInt8(ascii: "\n")) {
-            guard line.first != UInt8(ascii: "#") else { continue }
-            let words = try words(in: line)
-            func value(of field: String) -> String? {
-                stride(from: 1, to: words.count, by: 2).first { words[$0 - 1] == field }
+        for line in manifest.split(whereSeparator: "\r\n".utf8.contains) {
+            guard line.first != UInt8(ascii: "#"), case let words = try words(in: line),
+                !words.isEmpty
+            else { continue }
+            func values(of field: String) -> [String] {
+                stride(from: 1, to: words.count, by: 2).filter { words[$0 - 1] == field }
                     .map { words[$0] }
             }
-            guard let name = value(of: "file"), !name.utf8.contains(UInt8(ascii: "/")) else {
+            guard values(of: "file").count <= 1 else { throw .corrupt("a line lists two files") }
+            guard let name = values(of: "file").first, !name.utf8.contains(UInt8(ascii: "/")) else {
                 throw .corrupt("a line has no valid file name")
             }
-            switch value(of: "type") {
+            switch values(of: "type").first {
             case "b": bases.append(name)
             case "i": increments.append(name)
             // Replaced by a rewrite, and waiting to be deleted.
@@ -39,7 +41,7 @@ public enum AOFManifest {
             switch Unicode.Scalar(byte) {
             case "\"": isQuoted.toggle()
             case "\\" where isQuoted: words[words.count - 1].append(try unescape(&rest))
-            case " " where !isQuoted, "\r" where !isQuoted: words.append([])
+            case " " where !isQuoted, "\t" where !isQuoted: words.append([])
             default: words[words.count - 1].append(byte)
             }
         }

@@ -50,8 +50,15 @@ import Testing
         #expect(try AOFManifest.fileNames(in: text(manifest)) == ["the \"base\"!\t", "one", "two"])
         for bad in [
             "", "file ../a type i", "file a", "file \"a type i", "file a type i\nfile a type i",
+            "file a type b file b type i",
         ] {
             #expect(throws: RDBError.self) { try AOFManifest.fileNames(in: text(bad)) }
         }
+    }
+
+    @Test(arguments: ["\r", "\r\n", "\n \t\n"])
+    func `no line end makes a manifest lose a file`(end: String) throws {
+        let manifest = text("file a type b\(end)file b type i\(end)")
+        #expect(try AOFManifest.fileNames(in: manifest) == ["a", "b"])
     }
 }
