@@ -1,13 +1,14 @@
 public import MartletDocuments
 public import MartletObjects
 
-// RedisJSON saves a document as a module value with one field: its text.
+// RedisJSON saves a document as a module value with one field: its text, or its CBOR.
 
 extension DocumentValue {
     /// `ReJSON-RL`, without the ten bits of the version.
     fileprivate static let moduleName: UInt64 = 0x45E2_5238_DF91_2C00 >> 10
     /// Version 2 has a second text, and earlier ones a tree.
     fileprivate static let textVersions: ClosedRange<UInt64> = 2...3
+    fileprivate static let cborVersion: UInt64 = 4
     fileprivate static let stringTag: UInt64 = 5
 
     /// Splits the text into its cells.
@@ -36,14 +37,32 @@ extension RDBInput {
     /// Reads a document, or skips the value of another module.
     mutating func readModuleValue(within budget: inout ValueBudget) throws -> RDBContents {
         let id = try readLength()
-        guard id >> 10 == DocumentValue.moduleName, DocumentValue.textVersions ~= id & 1023 else {
+        guard id >> 10 == DocumentValue.moduleName else {
             return .unsupported("module type \(try skipModuleValue(id: id))")
+        }
+        let isCBOR = id & 1023 == DocumentValue.cborVersion
+        guard isCBOR || DocumentValue.textVersions ~= id & 1023 else {
+            try skipModuleFields()
+            return .unsupported("JSON in encoding version \(id & 1023)")
         }
         guard try readLength() == DocumentValue.stringTag else {
             throw RDBError.corrupt("a JSON document has no text")
         }
-        let bytes = try budget.readString(from: &self)
+        // CBOR can be larger than its text.
+        var bytes =
+            try isCBOR ? budget.readContainer(from: &self) ?? [] : budget.readString(from: &self)
         try skipModuleFields()
+        do throws(CBORDocument.Failure) {
+            if isCBOR, !budget.isExceeded {
+                bytes = try CBORDocument.text(of: bytes, sizeMax: budget.stringSizeMax)
+            }
+        } catch {
+            if case .invalid(let reason) = error {
+                return .unsupported("JSON with invalid CBOR (\(reason))")
+            }
+            try budget.check(elementSize: budget.stringSizeMax + 1)
+            return .tooLarge
+        }
         guard try budget.spend(bytes: bytes.count) else { return .tooLarge }
         guard let text = try? JSONText(parsing: bytes) else {
             return .unsupported("JSON that is malformed or nested too deeply")

@@ -4,7 +4,7 @@ public import MartletObjects
 /// The payload of `DUMP`, `RESTORE` and `MIGRATE`. Redis defines the format:
 ///
 ///     type (1), the value as in an RDB file, RDB version (2, little-endian),
-///     CRC-64 of all before (8, little-endian)
+///     CRC-64 of all before (8, little-endian; Redis 8 may write 0 instead)
 public enum DumpPayload {
     public enum Failure: Error, Equatable {
         case versionOrChecksum
@@ -59,12 +59,20 @@ public enum DumpPayload {
         guard let number = try? footer.readLittleEndian(UInt16.self),
             let version = RDBVersion(Int(number)),
             let checksum = try? footer.readLittleEndian(UInt64.self),
-            checksum == CRC64.checksum(payload, in: 0..<payload.count - 8)
+            checksum == 0 && version.mayOmitPayloadChecksum
+                || checksum == CRC64.checksum(payload, in: 0..<payload.count - 8)
         else { throw .versionOrChecksum }
         return (RDBInput(Array(payload[..<end])), version)
     }
 
-    /// Reads a payload of Redis up to 8.8 or of Valkey up to 9.1.
+    /// What a payload says of its format, for a message about one that cannot be decoded.
+    public static func format(of payload: [UInt8]) -> String {
+        guard payload.count > footerSize else { return "no RDB version" }
+        let footer = Array(payload.suffix(footerSize))
+        return "RDB version \(Int(footer[1]) << 8 | Int(footer[0])), type \(payload[0])"
+    }
+
+    /// Reads a payload of Redis up to 8.10 or of Valkey up to 9.1.
     ///
     /// A collection is not empty, and has no duplicate names and no NaN score. A sorted set is in
     /// ascending order. Hash fields may have expired already.

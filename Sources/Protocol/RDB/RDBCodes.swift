@@ -30,6 +30,11 @@ enum TypeCode: UInt8 {
     case stream4 = 26
     case stream5 = 27
     case array = 28
+    /// See `HashTemplates`. A payload has the names within the hash, and a file refers to them.
+    case templateHashListpack = 29
+    case templateHashListpackByID = 30
+    case templateHash = 31
+    case templateHashByID = 32
 
     init(_ byte: UInt8, in version: RDBVersion) throws(RDBError) {
         guard let code = TypeCode(rawValue: byte),
@@ -41,6 +46,7 @@ enum TypeCode: UInt8 {
 
 /// An item that is not a key.
 enum Opcode: UInt8 {
+    case hashTemplate = 242
     /// In Redis, module metadata of the next key. In Valkey, a slot migration in progress.
     case keyMetadataOrSlotImport = 243
     case slotInfo = 244

@@ -35,6 +35,7 @@ public struct RDBReader: Sendable {
     public var acceptsSlotImports = false
     private let valueSizeMax: Int
     private var database: UInt64 = 0
+    private var templates = HashTemplates()
     private var isFinished = false
 
     public static func startsFile(_ input: inout RDBInput) throws -> Bool {
@@ -74,6 +75,9 @@ public struct RDBReader: Sendable {
             case .databaseSize: try input.skipLengths(2)
             case .slotInfo: try input.skipLengths(3)
             case .auxiliaryField: try readAuxiliaryField(from: &input)
+            case .hashTemplate where version.isValkey:
+                throw RDBError.unsupported("RDB type \(byte)")
+            case .hashTemplate: try templates.readTemplate(from: &input)
             case .keyMetadataOrSlotImport where version.isValkey:
                 guard acceptsSlotImports else {
                     throw RDBError.unsupported("a file saved during a slot migration")
@@ -109,7 +113,7 @@ public struct RDBReader: Sendable {
     {
         let name = try input.readString(sizeMax: Self.nameSizeMax)
         let contents = try ValueDecoder.decode(
-            type, from: &input, version: version,
+            type, from: &input, version: version, templates: templates,
             within: ValueBudget(sizeMax: valueSizeMax, sink: sink))
         return RDBKey(
             database: database, name: name ?? [], contents: name == nil ? .tooLarge : contents)

@@ -11,8 +11,8 @@ public struct RDBVersion: Sendable, Equatable {
     /// Redis 7.4, the first with hash field expiry.
     public static let redis74 = RDBVersion(known: 12)
     public static let valkey9 = RDBVersion(known: 80)
-    /// Redis 8.8.
-    private static let redisMax = 14
+    /// Redis 8.10.
+    private static let redisMax = 15
 
     private init(known number: Int) { self.number = number }
 
@@ -24,6 +24,8 @@ public struct RDBVersion: Sendable, Equatable {
     public var hasFieldExpiry: Bool { number >= Self.redis74.number }
     var isValkey: Bool { number >= Self.valkey9.number }
     var hasChecksum: Bool { number >= 5 }
+    /// Redis leaves it out of the payloads that it sends to replicas, as for `HIMPORT`.
+    var mayOmitPayloadChecksum: Bool { number >= Self.redis74.number && !isValkey }
 
     static let headerSize = 9
 

@@ -40,6 +40,11 @@ struct ValueBudget {
 
     var elementsLeft: Int { left / Value.elementOverhead }
 
+    var stringSizeMax: Int { min(left, command?.elementSizeMax ?? .max) }
+
+    /// Nil unless the value is from a client.
+    var expandedSizeMax: Int? { command?.expandedSizeMax }
+
     /// Counts the overhead of elements, before they are read.
     mutating func reserve(elements count: UInt64) {
         left = count > elementsLeft ? -1 : left - Int(count) * Value.elementOverhead
@@ -73,9 +78,8 @@ struct ValueBudget {
 
     /// Empty if the string does not fit. The caller counts its bytes.
     mutating func readString(from input: inout RDBInput) throws -> [UInt8] {
-        let sizeMax = min(left, command?.elementSizeMax ?? .max)
-        if let bytes = try input.readString(sizeMax: sizeMax) { return bytes }
-        guard sizeMax == left else { throw DumpPayload.Failure.elementTooLarge }
+        if let bytes = try input.readString(sizeMax: stringSizeMax) { return bytes }
+        guard stringSizeMax == left else { throw DumpPayload.Failure.elementTooLarge }
         left = -1
         return []
     }

@@ -15,6 +15,7 @@ public enum RDBContents: Sendable, Equatable {
 /// Decodes one value of any encoding. A value that exceeds the size limit is skipped to its end.
 struct ValueDecoder {
     private let version: RDBVersion
+    private let templates: HashTemplates
     private let isSet: Bool
     private var budget: ValueBudget
     private var elements: [[UInt8]] = []
@@ -23,10 +24,11 @@ struct ValueDecoder {
 
     static func decode(
         _ type: TypeCode, from input: inout RDBInput, version: RDBVersion,
-        within budget: ValueBudget
+        templates: HashTemplates = HashTemplates(), within budget: ValueBudget
     ) throws -> RDBContents {
         let isSet = type == .set || type == .setIntset || type == .setListpack
-        var decoder = ValueDecoder(version: version, isSet: isSet, budget: budget)
+        var decoder = ValueDecoder(
+            version: version, templates: templates, isSet: isSet, budget: budget)
         return try decoder.decode(type, from: &input)
     }
 
@@ -45,6 +47,9 @@ struct ValueDecoder {
         case .hashZipmap, .hashZiplist, .hashListpack, .expiringHashListpackOfCandidates,
             .expiringHashListpack:
             try readPackedFields(type, from: &input)
+        case .templateHash, .templateHashByID: try readTemplateValues(type, from: &input)
+        case .templateHashListpack, .templateHashListpackByID:
+            try readPackedTemplateValues(type, from: &input)
         case .stream1, .stream2, .stream3, .stream4, .stream5:
             let revisions: [TypeCode] = [.stream1, .stream2, .stream3, .stream4, .stream5]
             let revision = revisions.count { $0.rawValue <= type.rawValue }
@@ -186,6 +191,43 @@ struct ValueDecoder {
             try decoder.add(
                 HashField(name: entries[0], value: entries[1], deadlineMs: time > 0 ? time : nil))
         }
+    }
+
+    /// The names or the ID of their template, and then a value for each.
+    private mutating func readTemplateValues(_ type: TypeCode, from input: inout RDBInput) throws {
+        let names =
+            try type == .templateHash
+            ? readOwnNames(from: &input) : templates.names(ofTemplate: input.readLength())
+        budget.reserve(elements: UInt64(names.count))
+        for name in names { try add(HashField(name: name, value: budget.readString(from: &input))) }
+    }
+
+    /// The names, unless they are in a template; then a listpack of a template's ID and the values.
+    private mutating func readPackedTemplateValues(_ type: TypeCode, from input: inout RDBInput)
+        throws
+    {
+        let own = type == .templateHashListpack ? try readOwnNames(from: &input) : nil
+        guard let bytes = try budget.readContainer(from: &input) else { return }
+        let mismatch = RDBError.corrupt("a hash does not match its template")
+        var rest: ArraySlice<[UInt8]>?
+        try unpack(bytes, .listpack, width: 1) { decoder, entries in
+            guard rest != nil else {
+                let id = Int64(decimal: entries[0]).flatMap { UInt64(exactly: $0) }
+                let names = try own ?? decoder.templates.names(ofTemplate: id)
+                rest = names[...]
+                return decoder.budget.reserve(elements: UInt64(names.count))
+            }
+            guard let name = rest?.popFirst() else { throw mismatch }
+            try decoder.add(HashField(name: name, value: entries[0]))
+        }
+        guard rest?.isEmpty == true else { throw mismatch }
+    }
+
+    private func readOwnNames(from input: inout RDBInput) throws -> [[UInt8]] {
+        var own = HashTemplates(sizeMax: budget.expandedSizeMax ?? HashTemplates.sizeMax)
+        let names = try own.readOwnNames(from: &input)
+        for name in names { try budget.check(elementSize: name.count) }
+        return names
     }
 
     // MARK: The size limit

@@ -26,9 +26,16 @@ import Testing
         #expect(DumpPayload.encode(.list([[0x61]])) == payload(hex("01 01 0161"), version: 10))
     }
 
-    @Test func `versions up to 14 and 80 are accepted`() {
+    @Test func `versions up to 15 and 80 are accepted`() {
         let accepted = (0...255).filter { (try? decode(payload([0, 0], version: $0))) != nil }
-        #expect(accepted == Array(0...14) + [80])
+        #expect(accepted == Array(0...15) + [80])
+    }
+
+    @Test func `only Redis 8 may leave out the checksum`() {
+        let accepted = (0...UInt8.max).filter {
+            (try? decode([0, 1, 0x61, $0, 0] + hex("0000000000000000"))) != nil
+        }
+        #expect(accepted == [12, 13, 14, 15])
     }
 
     @Test func `a listpack entry of 16,383 bytes may end in either form of its size`() throws {
@@ -56,6 +63,13 @@ import Testing
             [20] + RDBSamples.listpack(count: 2, "816102"),
             [20] + RDBSamples.listpack(count: 1, "816103"),
             [23] + RDBSamples.listpack(count: 3, "816102 816202 dfff02"),
+            // Templates: no names, a repeated one, an unknown form, and a file's ID.
+            hex("1f 01 00"), hex("1f 01 02 0161 0161 00 00"), hex("1f 02 01 0161 00"),
+            hex("20 00 00"), [30] + RDBSamples.listpack(count: 2, "0001 816102"),
+            // Too few and too many values for a template.
+            hex("1d 01 01 0161") + RDBSamples.listpack(count: 1, "0001"),
+            hex("1d 01 01 0161") + RDBSamples.listpack(count: 3, "0001 0101 0201"),
+            hex("1f 01 81 ffffffffffffffff 00"), hex("1f 00 c3 01 81 0000010000000000 00"),
             // Lengths that nothing may be allocated by.
             hex("00 81 ffffffffffffffff"), hex("01 81 ffffffffffffffff 00"),
             hex("00 c3 81ffffffffffffffff 01"), [8, 0], [],

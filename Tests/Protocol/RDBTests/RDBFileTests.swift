@@ -80,6 +80,33 @@ import Testing
             ])
     }
 
+    @Test func `hashes get their names from the file's templates`() throws {
+        let templates = hex("f2 07 02 0161 c009  f2 4100 01 0163")
+        let packed = key("p", [30] + RDBSamples.listpack(count: 3, "0701 817802 0501"))
+        let plain = key("q", hex("20 4100 0179"))
+        let bytes = file([templates, packed, plain, last], header: "REDIS0015")
+        let fields = [("a", "x"), ("9", "5"), ("c", "y")].map {
+            HashField(name: text($0), value: text($1))
+        }
+        #expect(
+            try items(in: bytes) == [
+                item("p", .value(.hash(Array(fields[..<2])))),
+                item("q", .value(.hash([fields[2]]))), lastItem,
+            ])
+        #expect(
+            try items(in: bytes, valueSizeMax: -1)
+                == ["p", "q", "last"].map { item($0, .tooLarge) }
+        )
+        for hash in [packed, plain] {
+            #expect(throws: RDBError.corrupt("a hash has an unknown template")) {
+                try items(in: file([hash], header: "REDIS0015"))
+            }
+        }
+        #expect(throws: RDBError.corrupt("duplicate hash template")) {
+            try items(in: file([templates, templates], header: "REDIS0015"))
+        }
+    }
+
     @Test func `a truncated or corrupt file is an error`() throws {
         let bytes = file([key("k", hex("00 0161")), last])
         for size in bytes.indices {
@@ -88,8 +115,8 @@ import Testing
         var changed = bytes
         changed[13] ^= 1
         #expect(throws: RDBError.corrupt("wrong checksum")) { try items(in: changed) }
-        #expect(throws: RDBError.unsupported("RDB version 15")) {
-            try items(in: file([], header: "REDIS0015"))
+        #expect(throws: RDBError.unsupported("RDB version 16")) {
+            try items(in: file([], header: "REDIS0016"))
         }
         #expect(throws: RDBError.unsupported("RDB type 24")) {
             try items(in: file([key("k", [24])], header: "VALKEY080"))

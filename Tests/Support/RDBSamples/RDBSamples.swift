@@ -88,6 +88,10 @@ enum RDBSamples {
         listpack(count: count, hex(entries))
     }
 
+    static func document(cbor: [UInt8]) -> [UInt8] {
+        hex("07 81 45e25238df912c04 05") + sized(cbor) + [0]
+    }
+
     private static func list(_ words: String) -> [[UInt8]] {
         words.split(separator: " ").map { Array($0.utf8) }
     }
@@ -148,6 +152,14 @@ enum RDBSamples {
         ([23] + expiringListpack, expiring),
         (hex("18 0500000000000000 02 01 0161 0162 00 0163 00"), expiring),
         (hex("19 0500000000000000") + expiringListpack, expiring),
+        (hex("1d 00") + listpack(count: 1, "816102") + listpack(count: 2, "0701 816202"), pair),
+        (hex("1d 01 01 0161") + listpack(count: 2, "0701 816202"), pair),
+        (hex("1f 00") + listpack(count: 1, "816102") + hex("0162"), pair),
+        (hex("1f 01 01 0161 0162"), pair),
+        (
+            document(cbor: hex("83 a1 6161 f93e00 d854 42 cd34 20")),
+            .document(DocumentValue(root: text(#"[{"a":1.5},[0.3],-1]"#)))
+        ),
     ]
 
     private static let time = String(repeating: "00", count: 8)
