@@ -381,7 +381,7 @@ let package = Package(
             [
                 "AccessControl", "CZlib", "Commands", "Essentials", "Hashing", "MartletBuild",
                 "MartletClient", "Following", "HashSlots", "TLS",
-                "Objects", "Platform", "RDB", "RESP",
+                "Objects", "Platform", "Query", "RDB", "RESP",
             ]),
         program(
             "martlet-sim",
@@ -400,7 +400,7 @@ let package = Package(
         tests("PlacementTests", ["Essentials", "HashSlots", "Placement"]),
         support("RDBSamples", ["Essentials", "Objects", "RDB"]),
         tests("RDBTests", ["Objects", "RDB", "RDBSamples"]),
-        tests("FollowingTests", ["Commands", "Essentials", "Following", "Objects", "RDB"]),
+        tests("FollowingTests", ["Commands", "Essentials", "Following", "Objects", "RDB", "RESP"]),
         tests("RESPTests", ["Essentials", "RESP"]),
         tests("PeerProtocolTests", ["Essentials", "PeerProtocol"]),
         tests("ObjectsTests", ["Causality", "Essentials", "Hashing", "Objects"]),

@@ -78,6 +78,14 @@ extension AOFCommand {
         return databases.flatMap { database in names.map { SourceKey($0, in: database) } }
     }
 
+    /// Whether it is a `JSON.SET` with `FPHA FP16` or `FPHA BF16`, an option that Martlet ignores.
+    var roundsToHalfPrecision: Bool {
+        name == "json.set"
+            && arguments.indices.dropFirst(4).contains {
+                ["fp16", "bf16"].contains(keyword(at: $0))
+            }
+    }
+
     /// How the keys begin that a `SORT` reads through `BY` and `GET`.
     var lookupPrefixes: [ArraySlice<UInt8>] {
         guard name == "sort" else { return [] }

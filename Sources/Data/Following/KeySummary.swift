@@ -2,6 +2,7 @@ internal import MartletDocuments
 internal import MartletEssentials
 internal import MartletHashing
 public import MartletObjects
+internal import MartletRDB
 
 /// A key's type, expiry time and a digest of its contents that is independent of their encoding.
 ///
@@ -67,13 +68,30 @@ public struct KeySummary: Sendable {
     private static func hash(_ value: Range<Int>, of text: JSONText) -> UInt64 {
         switch text.kind(of: value) {
         case .null, .boolean, .string: xxh3(text[value])
-        case .number: hash([], ((text.number(value)?.value ?? 0) + 0).bitPattern)
-        case .array: text.children(of: value).reduce(1) { hash([], $0, hash($1.value, of: text)) }
+        case .number: hash(text.number(value)?.value ?? 0)
+        case .array:
+            text.children(of: value).reduce(1) { digest, element in
+                guard case .real(let real) = text.number(element.value) else {
+                    return hash([], digest, hash(element.value, of: text))
+                }
+                return hash([], digest, hash(shortened(real)))
+            }
         case .object:
             text.children(of: value).reduce(2) {
                 $0 &+ hash([text[$1.name]], hash($1.value, of: text))
             }
         }
+    }
+
+    private static func hash(_ number: Double) -> UInt64 { hash([], (number + 0).bitPattern) }
+
+    /// Redis 8.8 keeps an array in the narrowest format that holds its numbers, and then shows only
+    /// the digits which that format needs: 100.1 for 100.125. This is the same for both forms.
+    private static func shortened(_ real: Double) -> Double {
+        let single = Double(Float(real))
+        guard single.isNormal else { return real }
+        let half = [HalfFloat.binary16, .bfloat16].first { $0.holds(single) }
+        return Double(Float(half?.shortest(single) ?? single))
     }
 
     private static func hash(_ strings: [[UInt8]], _ numbers: UInt64...) -> UInt64 {

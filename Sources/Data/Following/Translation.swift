@@ -30,7 +30,9 @@ public enum Translation: Sendable, Equatable {
         case "ping", "select", "multi", "exec", "replconf", "script": self = .nothing
         case _ where command.onlyDeduplicates: self = .nothing
         // An index changes no keys, and the source sends the deletions of `DD` by themselves.
-        case _ where command.name.hasPrefix("ft.") && !command.name.hasPrefix("ft.sug"):
+        // Its definition is polled. Redis 8 puts an underscore before these names.
+        case _ where command.name.hasPrefix("_ft."),
+            _ where command.name.hasPrefix("ft.") && !command.name.hasPrefix("ft.sug"):
             self = .nothing
         case "publish", "spublish": self = .message
         case "flushall": self = .flush(database: nil)
@@ -78,6 +80,8 @@ public enum Translation: Sendable, Equatable {
             self = .refused(reason: "\(name) also uses an excluded key", key: included)
         } else if command.lookupPrefixes.contains(where: selection.mayExcludeKey) {
             self = .refused(reason: "\(name) may read an excluded key", key: keys.last)
+        } else if command.roundsToHalfPrecision {
+            self = .refused(reason: "\(name) rounds its numbers", key: included)
         } else {
             command.makeExpiryAbsolute(nowMs: Int64(clamping: arrivalMs))
             command.normalizeOptions()

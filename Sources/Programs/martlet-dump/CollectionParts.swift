@@ -38,9 +38,7 @@ struct CollectionParts {
         _ value: SpooledValue, key: [UInt8], deadlineMs: UInt64?, shiftsFieldExpiry: Bool = false,
         limits: ServerLimits
     ) async throws {
-        guard let last = value.last else { return nil }
-        if case .string = last { return nil }
-        if case .document = last { return nil }
+        guard let last = value.last, last.hasParts else { return nil }
         (self.value, self.last, self.key) = (value, last, key)
         (self.deadlineMs, self.shiftsFieldExpiry) = (deadlineMs, shiftsFieldExpiry)
         partSizeMax = min(Self.partSizeMax, limits.commandSizeMax / 2)

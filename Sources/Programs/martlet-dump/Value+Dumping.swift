@@ -54,6 +54,14 @@ extension Value {
         }
     }
 
+    /// Whether it can be written by several commands.
+    var hasParts: Bool {
+        switch self {
+        case .string, .document: false
+        case .hash, .set, .list, .sortedSet, .stream: true
+        }
+    }
+
     var isStream: Bool { if case .stream = self { true } else { false } }
 
     /// Without expired hash fields; nil if nothing is left.

@@ -23,6 +23,19 @@ import Testing
         #expect(differ(summary(.list(words("a"))), summary(.set(words("a")))))
     }
 
+    @Test func `the digits that Redis drops from an array make no difference`() {
+        func array(_ numbers: String) -> KeySummary {
+            summary(.document(DocumentValue(root: Array("[\(numbers)]".utf8))))
+        }
+        #expect(!differ(array("0.1,100.1,3"), array("0.10000000149011612,100.125,3.0")))
+        for (one, other) in [
+            ("0.1", "0.100001"), ("16777216", "16777217"), ("1e300", "2e300"),
+            (#"{"a":0.1}"#, #"{"a":0.10000000149011612}"#),
+        ] {
+            #expect(differ(array(one), array(other)))
+        }
+    }
+
     @Test func `what has expired may be missing on either side`() {
         #expect(!differ(summary(), summary(.string([1]), expiryMs: 1000)))
         #expect(differ(summary(), summary(.string([1]), expiryMs: 1001)))

@@ -31,6 +31,10 @@ import Testing
                 == .refused(reason: "unsupported command TS.ADD", key: key))
         #expect(translate(words("JSON.SET k $ 1")) == .write([words("JSON.SET k $ 1")]))
         #expect(translate(words("FT.DROPINDEX k")) == .nothing)
+        #expect(translate(words("_FT._CREATEIFNX k SCHEMA a TAG")) == .nothing)
+        #expect(
+            translate(words("JSON.SET k $ [0.12345] FPHA FP16"))
+                == .refused(reason: "JSON.SET rounds its numbers", key: key))
         #expect(
             translate(words("DEL k"), in: 16) == .refused(reason: "DEL in database 16", key: key))
         #expect(translate(words("MOVE k 20")) == .refused(reason: "MOVE in database 20", key: key))

@@ -25,6 +25,7 @@ from harness.redis_server import Redis
 from harness.waiting import TIMEOUT_SECONDS, wait_for
 from manual.examples import matches, steps
 
+from .facade import DENIED, UNKNOWN, Facade, document, payload, reply
 from .programs import Follower, call_cluster, contents, source_program
 
 BINARIES = Path(os.environ["BINARIES"])
@@ -96,7 +97,7 @@ class Migrating(unittest.TestCase):
         self.follower.expect_exit(0)
         return output
 
-    def mirror(self, source: Redis, *options: object, status: int = 0) -> str:
+    def mirror(self, source: Redis | Facade, *options: object, status: int = 0) -> str:
         line = ["mirror", "--once", "--node", self.nodes[0].address, *options, source.url]
         return run(DUMP, *line, "--state", self.folder / "mirror.json", status=status)
 
@@ -538,7 +539,167 @@ class Following(Migrating):
             self.assertNotIn(b"cret", path.read_bytes())
 
 
+class Disguised(Migrating):
+    """A Redis behind a `Facade`."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.source, self.node = self.redis(), self.cluster()
+        self.facade = self.enterContext(Facade(self.source))
+
+    def fill(self, count: int) -> None:
+        self.source.call("MSET", *(word for n in range(count) for word in (f"key:{n}", n)))
+
+    def begin(self) -> None:
+        self.follow(self.facade.url).expect("the first key", lambda: self.node.call("DBSIZE"))
+
+    def finish(self) -> str:
+        output = self.tool("cutover", "--no-fence")
+        self.follower.expect_exit(0)
+        return output
+
+    def refuse_to_follow(self, pattern: str) -> None:
+        """Both commands name the cause, and the cluster is left as it was."""
+        self.assertRegex(self.check(self.facade.url, status=3), pattern)
+        self.assertRegex(self.follow(self.facade.url).expect_exit(1), pattern)
+        self.assertEqual((self.node.call("DBSIZE"), self.node.call("DEL", "writable")), (0, 0))
+
+
+class Providers(Disguised):
+    """Sources that say little about themselves."""
+
+    def setUp(self) -> None:
+        super().setUp()
+        self.facade.always(reply(b"# Server\r\nredis_version:7.1\r\n"), "INFO")
+        self.facade.always(UNKNOWN, "MEMORY", "CLIENT")
+
+    def test_a_serverless_cache(self) -> None:
+        # It poses as a Redis Cluster of one shard.
+        self.facade.always(b"-ERR SELECT is not allowed in cluster mode\r\n", "SELECT")
+        self.facade.answers["CLUSTER"] = lambda words: reply({
+            b"INFO": b"cluster_state:ok", b"NODES": b"",
+            b"SLOTS": [[0, 16383, [HOST.encode(), self.facade.port]]]}[words[0]])
+        self.fill(500)
+        self.assertIn("500 keys", self.check(self.facade.url))
+        self.begin()
+        self.assertIn("Compared 500 keys: no difference", self.tool("verify"))
+        self.source.run("DEL key:1; SET late v")
+        self.assertIn("Compared 500 keys", self.finish())
+        self.assertEqual(contents(self.node), contents(self.source))
+
+        self.node.martletctl("keyspace", "set", "", "changes=1h")
+        self.node.call("DEL", "late")
+        self.mirror(self.facade)
+        self.assertEqual(self.source.call("EXISTS", "late"), 0)
+
+    def test_databases_are_found_without_info_or_dbsize(self) -> None:
+        self.facade.always(UNKNOWN, "DBSIZE")
+        self.source.run("SET a 0; SELECT 15; SET a 15")
+        self.begin()
+        self.assertIn("Compared 2 keys: no difference", self.tool("verify"))
+        self.finish()
+        self.assertEqual(contents(self.node, [0, 15]), contents(self.source, [0, 15]))
+
+    def test_a_select_without_effect_shows_no_other_database(self) -> None:
+        self.facade.always(reply("OK"), "SELECT")
+        self.fill(3)
+        self.assertIn("Redis 7.1, 3 keys", self.check(self.facade.url))
+        self.node.martletctl("keyspace", "set", "", "changes=1h")
+        self.mirror(self.facade, "--force", "--database", 1)
+        self.assertEqual(self.source.call("DBSIZE"), 3)
+        self.facade.always(DENIED, "SELECT")
+        self.assertIn("denies SELECT", self.check(self.facade.url))
+
+    def test_a_scan_that_misses_keys_is_no_success(self) -> None:
+        self.fill(20)
+        self.facade.always(UNKNOWN, "SELECT")
+        self.facade.always(reply([b"0", []]), "SCAN")
+        self.refuse_to_follow("SCAN returns 0 keys of database 0 .* DBSIZE counts 20")
+        del self.facade.answers["SCAN"]
+        self.begin()
+        self.tool("verify")
+        self.facade.always(reply([b"0", [b"key:%d" % n for n in range(19)]]), "SCAN")
+        for line in [["verify"], ["cutover", "--no-fence"]]:
+            self.assertRegex(self.tool(*line, status=1), "returns 19 keys .* counts 20")
+        with self.assertRaisesRegex(ReplyError, "READONLY"):
+            self.node.call("SET", "k", "v")
+
+    def test_what_cannot_be_read_leaves_the_cluster_writable(self) -> None:
+        self.fill(20)
+        self.facade.always(DENIED, "DUMP")
+        self.refuse_to_follow("refused DUMP")
+        del self.facade.answers["DUMP"]
+        self.facade.disguise(b"future", "string", payload(b"\0\1v", version=16))
+        self.refuse_to_follow(r"RDB version 16, type 0\): 'future'")
+
+
+class Modules(Disguised):
+    """Documents and indexes, and the formats of Redis 8.10."""
+
+    def test_the_formats_of_redis_8_10(self) -> None:
+        self.facade.disguise(b"hash", "hash", payload(b"\x1f\1\2\1a\1b\1x\1y"))
+        cbor = bytes.fromhex("a1 6176 d855 48 cdcccc3d 000020c0")
+        self.facade.disguise(b"json", "ReJSON-RL", payload(document(cbor)))
+        self.assertIn("Decoded a sample of 2 keys", self.check(self.facade.url))
+        self.begin()
+        self.assertIn("no difference", self.tool("verify"))
+        self.assertEqual(self.node.call("HMGET", "hash", "a", "b"), [b"x", b"y"])
+        self.assertEqual(self.node.call("JSON.GET", "json"), b'{"v":[0.1,-2.5]}')
+
+    def test_a_document_that_is_large_in_memory(self) -> None:
+        self.node.call("JSON.SET", "json", "$", json.dumps(["x" * 5_000_000]))
+        self.facade.disguise(b"json", "ReJSON-RL", reply(self.node.call("DUMP", "json")), 14 << 20)
+        self.node.call("DEL", "json")
+        self.check(self.facade.url)
+        self.begin()
+        self.assertIn("Compared 1 keys: no difference", self.tool("verify"))
+        self.finish()
+        self.assertEqual(self.node.call("JSON.STRLEN", "json", "$[0]"), [5_000_000])
+
+        self.source.call("CONFIG", "SET", "maxmemory", "8mb")
+        self.assertRegex(self.tool("verify", status=3), "maxmemory: 'json'")
+
+    def test_index_definitions_follow_the_source(self) -> None:
+        def index(*fields: str) -> list[object]:
+            attributes = [
+                ["identifier", name, "attribute", name, "type", *rest]
+                for name, *rest in map(str.split, fields)]
+            return ["index_definition", ["key_type", "HASH", "prefixes", ["book:"]],
+                    "attributes", attributes]
+
+        indexes = {b"books": index("year NUMERIC"), b"old": index("a TAG"), b"map": index("at GEO")}
+        self.facade.answers["FT._LIST"] = lambda _: reply(list(indexes))
+        self.facade.answers["FT.INFO"] = lambda words: reply(indexes.get(words[0], []))
+        self.source.run("HSET book:1 year 1999 title birds; HSET book:2 year 2020 title birds")
+        self.node.call("FT.CREATE", "own", "SCHEMA", "a", "TAG")
+        self.assertRegex(self.check(self.facade.url, status=3), "index 'map': .*GEO")
+        self.begin()
+        self.assertEqual(self.differences(), [(None, "map")])
+        self.assertIn("index 'map'", self.tool("cutover", "--no-fence", status=1))
+
+        self.node.call("FT.CREATE", "map", "SCHEMA", "a", "TAG")
+        indexes[b"books"] = index("year NUMERIC SORTABLE", "title TEXT WEIGHT 2")
+        del indexes[b"old"]
+        self.assertIn("index 'map' is not the follower's copy", self.finish())
+        self.assertEqual(sorted(self.node.call("FT._LIST")), [b"books", b"map", b"own"])
+        found = wait_for("the index", lambda: self.node.call(
+            "FT.SEARCH", "books", "bird @year:[1990 2000]", "NOCONTENT"))
+        self.assertEqual(found, [1, b"book:1"])
+
+
 class Failovers(Migrating):
+    def test_a_cutover_compares_a_sample_by_itself(self) -> None:
+        source, _ = self.redis(), self.cluster()
+        source.run("SET k v; SET gone v")
+        self.follow(source.url)
+        self.catch_up(source)
+        for planted, repair in [("SET k other", "SET k v"), ("DEL gone", "SET gone v")]:
+            source.secretly(*planted.split())
+            output = self.tool("cutover", *PATIENCE, status=1)
+            self.assertRegex(output, f"key '{planted.split()[1]}'.*Nothing was changed")
+            source.run(repair)
+        self.assertIn("Compared a sample of 3 keys", self.cut_over())
+
     def test_a_failed_cutover_is_undone(self) -> None:
         source, node = self.redis("--min-replicas-max-lag", 0), self.cluster()
         self.follow(source.url)

@@ -14,8 +14,7 @@ enum ValueWrite {
         async throws
     {
         if value.outline.partCount == 1, let whole = value.last, limits.fits(whole) {
-            let isString = if case .string = whole { true } else { false }
-            if isString || whole.storedSize <= Applier.wholeSizeMax && limits.unpacks(whole),
+            if !whole.hasParts || whole.storedSize <= Applier.wholeSizeMax && limits.unpacks(whole),
                 case let words = whole.command(writing: key, deadlineMs: expiryMs),
                 limits.accepts(.init(arguments: words, keys: [key]))
             {
@@ -54,10 +53,14 @@ extension Applier {
         try await forEachItem(skipping: 0) { item, _ in
             if case .refused(let reason, let name) = item { omissions.note(reason, name: name) }
         }
-        guard omissions.isPartial else { return }
-        let lines = omissions.lines.map { "  " + $0.dropFirst("Skipped ".count) }
+        try Self.requireNone(omissions, of: feed.shard.primary)
+    }
+
+    static func requireNone(_ refused: Omissions, of primary: SocketAddress) throws {
+        guard refused.isPartial else { return }
+        let lines = refused.lines.map { "  " + $0.dropFirst("Skipped ".count) }
         throw Failure.failed(
-            "stopped before copying \(feed.shard.primary), whose data cannot all be migrated:\n"
+            "stopped before copying \(primary), whose data cannot all be migrated:\n"
                 + lines.joined(separator: "\n")
                 + "\nRun 'follow' again with --exclude to leave those keys out, or change them on "
                 + "the source and use --resync")

@@ -55,6 +55,7 @@ final class BatchWriter {
             guard isStorable, limits.accepts(.init(arguments: words, keys: [key])) else { return }
             return try await add(step(words))
         case .unsupported(let type): reason = type
+        case .noRoom: reason = SourceReader.noRoom
         case .value where !isStorable: reason = "the cluster has no such database"
         case .value(let value):
             if let write = try await ValueWrite(value, key: key, expiryMs: reading.expiryMs, limits)

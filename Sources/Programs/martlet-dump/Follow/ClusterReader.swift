@@ -10,6 +10,8 @@ struct SourceSummary {
     private(set) var size = 0
     let info: SourceInfo?
     let isExact: Bool
+    /// False if the source had no room to send the value.
+    private(set) var isRead = true
 
     /// - Parameter marginMs: what expires this soon after it was read is ignored.
     init(_ reading: SourceReader.Reading, marginMs: UInt64) async throws {
@@ -18,6 +20,7 @@ struct SourceSummary {
         var size = 0
         switch reading.contents {
         case .absent: break
+        case .noRoom: isRead = false
         case .unsupported:
             summary = KeySummary(horizonMs: horizonMs, type: "value of an unsupported type")
         case .value(let value):
@@ -43,7 +46,8 @@ struct ClusterReader {
     func differences(from originals: [SourceSummary], toleranceMs: UInt64) async throws
         -> [Difference]
     {
-        var (rest, found) = (try await sized(originals)[...], [Difference]())
+        var rest = try await sized(originals.filter(\.isRead))[...]
+        var found = originals.filter { !$0.isRead }.map { ($0.key, SourceReader.noRoom) }
         while !rest.isEmpty {
             var size = 0
             let fitting = rest.prefix {

@@ -128,15 +128,18 @@ final class Cutover {
         try checkSource(primaries)
         record.marks = fences ? [] : try readMarks()
         let markedNs = SystemClock.monotonicNs()
+        let verifier = try Verifier(migration, target, primaries, isFollowed: true)
         // The final comparison covers that.
-        if !scans { try await Verifier(migration, target, primaries, isFollowed: true).recheck() }
+        if !scans { try await verifier.recheck() }
         // It changes nothing, and shows that the topology can be changed.
         try await migration.retry { try await target.send("START") }
         if let warning = try await target.boundsWarning() { say(warning) }
         let replicas = fences ? primaries.flatMap(connectToReplicas) : []
         let servers = fences ? primaries.map(\.connection) + replicas : []
         let changes = try servers.map(plannedChanges)
+        try await verifier.requireIndexes()
         if !scans {
+            try await compareSample(verifier)
             try await requireQuiet(until: markedNs + Self.quietNs)
             try await catchUp(primaries)
         }
@@ -161,6 +164,8 @@ final class Cutover {
             try await compareAllKeys()
             try await requireQuiet(until: markedNs + Self.quietNs)
         }
+        // One may have been created since.
+        try await verifier.requireIndexes()
         try await seal(target, at: ends)
         try confirmFence(since: ends)
         // It may have accepted writes before its fence.
@@ -187,6 +192,14 @@ final class Cutover {
                     "the follower resynchronized \(primary.shard.primary) in the meantime")
             }
         }
+    }
+
+    private func compareSample(_ verifier: Verifier) async throws {
+        for address in primaries.map(\.connection.address) {
+            let refusal = try await migration.source.refusalOfReads(by: address, withOffsets: true)
+            if let refusal { return say("Warning: no keys are compared, since \(refusal).") }
+        }
+        say("Compared a sample of \(try await verifier.compareSample()) keys: no difference.")
     }
 
     /// Has the scanners compare every key, and repair those that differ.

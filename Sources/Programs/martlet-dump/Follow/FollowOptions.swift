@@ -15,9 +15,9 @@ struct FollowOptions: Sendable {
         empty cluster, which refuses other writers meanwhile. It runs until the cut-over; after a
         crash, run it again. URL is redis://[[USER]:PASSWORD@]HOST[:PORT], or rediss:// for TLS.
         'verify' compares both sides, also under load, and exits with 1 if they differ. 'cutover'
-        makes the source refuse writes, waits for the last one, and opens the cluster to writers.
-        Both take the addresses from the spool, but no password: give the source's in the URL, in
-        MARTLET_SOURCE_PASSWORD or in MARTLET_SOURCE_PASSWORD_FILE.
+        compares a sample, makes the source refuse writes, waits for the last one, and opens the
+        cluster to writers. Both take the addresses from the spool, but no password: give the
+        source's in the URL, in MARTLET_SOURCE_PASSWORD or in MARTLET_SOURCE_PASSWORD_FILE.
 
           --spool DIR           holds the migration's state, and what is not applied yet
           --check               follow: only report what will not carry over; needs no spool

@@ -27,6 +27,8 @@ final class Follower: Sendable {
     /// For how many looks a new slot map must stay the same. Every change costs full syncs.
     private static let steadyCount = 5
     private static let formerReplicasMax = 8
+    /// Between two looks at the source's indexes, and while it has none.
+    private static let (indexWatchMs, idleIndexWatchMs): (UInt32, UInt32) = (2000, 10_000)
     private static let shareMin = 4 * Feed.chunkSizeMax
 
     private let options: FollowOptions
@@ -34,6 +36,8 @@ final class Follower: Sendable {
     private let source: Source
     /// The slots of the source's primaries, as last seen.
     private let slotMap = Mutex<[KeySelection.Slots]>([])
+    /// The source's indexes, as last seen; nil once they have been copied.
+    private let indexes = Mutex<[SourceIndex]?>(nil)
 
     /// The cluster, if this run has made it read-only.
     private let startedTarget = Mutex<Target?>(nil)
@@ -82,7 +86,7 @@ final class Follower: Sendable {
         let known = resyncs ? [] : state.current.shards
         if !known.isEmpty, source.url.description != state.current.url { try checkSameSource() }
         let target = try await Target(options, state.current)
-        var (shards, scans) = try await inspectSource(known: known, target.limits)
+        let (shards, scans) = try await inspectSource(known: known, target.limits)
         // Before the options are kept.
         _ = try spoolShare(among: shards.count)
         let members = await target.members()
@@ -94,15 +98,17 @@ final class Follower: Sendable {
                 (state.shards, state.exclusions) = ([], [])
             }
             state.exclusions += options.all("--exclude").filter { !state.exclusions.contains($0) }
+            // The cause may be gone.
+            state.indexes.removeAll { $0.refusal != nil }
         }
-        if !state.current.hasStarted { try await start(target) }
+        if !state.current.hasStarted { try await start(target, shards) }
         try await recordExclusions(target)
         watch()
-        while true {
-            try await adopt(shards, target)
-            guard try await follow(target) == .resharded else { return }
+        try await adopt(shards, target)
+        watchIndexes()
+        while try await follow(target) == .resharded {
             Self.say("The slot map has changed. Once it is stable, the changed shards are copied.")
-            shards = try await steadyShards()
+            try await adopt(steadyShards(), target)
         }
     }
 
@@ -143,17 +149,36 @@ final class Follower: Sendable {
                 + "stream: use --resync to replace the cluster's keys with those of the new source")
     }
 
-    private func start(_ target: Target) async throws {
+    /// Finds what would stop the copy, while the cluster still accepts writes. The snapshot of a
+    /// single primary shows that by itself, before any key is copied.
+    private func survey(_ shards: [Source.Shard], _ limits: ServerLimits) async throws {
+        let (scans, exclusions) = (state.current.scans, state.current.exclusions)
+        for shard in shards where scans || shards.count > 1 {
+            if let reason = try await source.refusalOfReads(by: shard.primary, withOffsets: false) {
+                guard scans else { continue }
+                throw Failure.failed(reason)
+            }
+            Self.say("Checking the keys of \(shard.primary).")
+            var survey = KeySurvey(limits, scans: scans)
+            try await survey.inspect(
+                SourceReader(source.connect(to: shard.primary)),
+                KeySelection(slots: shard.slots, exclusions: exclusions))
+            try Applier.requireNone(survey.refused, of: shard.primary)
+        }
+    }
+
+    private func start(_ target: Target, _ shards: [Source.Shard]) async throws {
         if let other = try await target.follower(), other != state.current.id {
             throw Failure.failed(
                 "the cluster has another follower, \(other): use its spool, or abandon its "
                     + "migration with DFOLLOW STOP and FLUSHALL")
         }
-        try await target.requireEmpty(isExact: false)
+        try await target.requireEmpty()
+        try await survey(shards, target.limits)
         try await target.client.insist { try await target.send("START") }
         do {
             // A client may have written just before.
-            try await target.requireEmpty(isExact: true)
+            try await target.requireEmpty()
         } catch {
             try await target.client.insist { try await target.send("STOP") }
             throw error
@@ -186,7 +211,7 @@ final class Follower: Sendable {
                     try spool.applied(of: $0.number).generation == 0
                 })
             {
-                try await target.requireEmpty(isExact: true)
+                try await target.requireEmpty()
                 // First, so that no later run takes the cluster for its own.
                 try state.update { $0.hasStarted = false }
                 // A cluster that cannot clear the record has not stored it either.
@@ -270,6 +295,41 @@ final class Follower: Sendable {
         return last
     }
 
+    // MARK: Indexes
+
+    private func watchIndexes() {
+        _ = SystemThread(name: "indexes") { [self] in
+            while true {
+                var pauseMs = Self.indexWatchMs
+                // The receivers report outages, and the first report a refusal.
+                if let primary = state.current.shards.first?.primary,
+                    let connection = try? source.connect(to: primary, timeoutMs: 5000),
+                    let current = try? connection.indexes()
+                {
+                    indexes.withLock { $0 = current }
+                    if current.isEmpty { pauseMs = Self.idleIndexWatchMs }
+                }
+                SystemClock.sleep(ms: pauseMs)
+            }
+        }
+    }
+
+    private func copyIndexes(_ feeds: [Feed], _ target: Target) async throws -> Never {
+        while true {
+            try await Task.sleep(for: .milliseconds(Self.tickMs))
+            // A follower that fails before its first copy leaves nothing behind.
+            guard feeds.contains(where: { $0.status.applied.generation > 0 }),
+                let current = indexes.withLock({ $0.take() })
+            else { continue }
+            do {
+                try await IndexCopier(state: state, target: target).copy(current)
+            } catch let error as ClientError {
+                guard !error.mayPass, !error.isNotFollower else { continue }
+                Self.say("Warning: the indexes were not copied: \(error).")
+            }
+        }
+    }
+
     // MARK: Following
 
     private func spoolShare(among count: Int) throws -> Int {
@@ -300,6 +360,7 @@ final class Follower: Sendable {
                     try await Applier.run(feed, source, target)
                 }
             }
+            group.addTask { try await self.copyIndexes(feeds, target) }
             group.addTask { try await self.supervise(feeds) }
             defer { group.cancelAll() }
             return try await group.next() ?? .cutOver

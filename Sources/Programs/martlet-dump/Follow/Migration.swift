@@ -92,6 +92,26 @@ final class Migration {
         }
     }
 
+    /// Waits until the follower has dealt with the primary's indexes as they are now. Returns them,
+    /// and the names of the cluster's.
+    func waitForIndexes(of primary: Primary, _ target: Target, isFollowed: Bool) async throws
+        -> (source: [SourceIndex]?, cluster: Set<[UInt8]>)
+    {
+        var (indexes, names) = ([SourceIndex]?.none, Set<[UInt8]>())
+        try await wait(pollMs: 250, needsFollower: true) {
+            indexes = try primary.connection.indexes()
+            state.indexes = try spool.loadState()?.indexes ?? []
+            guard let indexes, !indexes.isEmpty || !state.indexes.isEmpty else { return nil }
+            names = try await retry { try await target.indexNames() }
+            let refused = state.indexes.filter { $0.refusal != nil }.map(\.name)
+            let isCurrent =
+                state.indexes.allSatisfy { indexes.contains(where: $0.matches) }
+                && indexes.allSatisfy { names.contains($0.name) || refused.contains($0.name) }
+            return isCurrent || !isFollowed ? nil : ("the follower is copying the indexes", "")
+        }
+        return (indexes, names)
+    }
+
     /// Has the scanners of these primaries carry out a request, all at the same time.
     ///
     /// - Parameter meanwhile: is called while they work, and may end the wait by throwing.
@@ -133,12 +153,13 @@ final class Migration {
 
     /// Polls until `obstacle` is nil, and fails if its `progress` stays the same for too long.
     private func wait(
-        pollMs: Int, needsFollower: Bool, _ obstacle: () throws -> (text: String, progress: String)?
+        pollMs: Int, needsFollower: Bool,
+        _ obstacle: () async throws -> (text: String, progress: String)?
     ) async throws {
         let quietNs: UInt64 = 5_000_000_000
         var (progress, progressNs) = ("", SystemClock.monotonicNs())
         var (saidNs, pauseMs) = (progressNs, pollMs)
-        while let current = try obstacle() {
+        while let current = try await obstacle() {
             let nowNs = SystemClock.monotonicNs()
             if current.progress != progress { (progress, progressNs) = (current.progress, nowNs) }
             try checkDeadline()

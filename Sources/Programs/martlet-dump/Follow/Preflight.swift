@@ -34,13 +34,20 @@ struct Preflight {
         let target = try await Target(options, SpoolState())
         var report = try Preflight(source, shards, target.limits)
         try report.chooseMethod(source, shards, options)
+        var survey = KeySurvey(target.limits, scans: report.scans)
         for shard in shards {
             let reader = try SourceReader(source.connect(to: shard.primary))
             if report.scans { try report.inspectNotifications(source, reader.connection) }
-            try await report.inspectAccess(source, shard.primary)
-            try await report.inspectKeys(
-                reader, KeySelection(slots: shard.slots, exclusions: options.all("--exclude")))
+            guard try await report.inspectAccess(source, shard.primary) else { continue }
+            let selection = KeySelection(slots: shard.slots, exclusions: options.all("--exclude"))
+            do {
+                try await survey.inspect(reader, selection)
+            } catch let error as IncompleteScan {
+                report.limitFindings.append("keys that cannot be found: \(error)")
+            }
         }
+        report.keys = survey.refused
+        report.notes.append("Decoded a sample of \(survey.decodedCount) keys.")
         try await report.inspect(target)
         report.print(asJSON: options.has("--json"))
         return report.findings.isEmpty ? 0 : 3
@@ -49,7 +56,8 @@ struct Preflight {
     init(_ source: Source, _ shards: [Source.Shard], _ limits: ServerLimits) throws {
         self.limits = limits
         for shard in shards {
-            let info = try source.connect(to: shard.primary).info("everything")
+            let connection = try source.connect(to: shard.primary)
+            let info = try connection.info("everything")
             guard info["feature_level"] == nil else {
                 throw Failure.failed("the source \(shard.primary) is a Martlet node")
             }
@@ -58,6 +66,9 @@ struct Preflight {
                     "\(shard.primary) is \(info.product), but 'follow' needs 6.2 or later")
             }
             note(info, of: shard.primary)
+            try noteDatabases(of: connection, product: info.product)
+            // The primaries of a Redis Cluster have the same ones.
+            if shard == shards.first { try noteIndexes(of: connection) }
         }
     }
 
@@ -90,23 +101,49 @@ struct Preflight {
     }
 
     private mutating func note(_ info: SourceInfo, of address: SocketAddress) {
-        servers.append("\(address): \(info.product), \(info.keyCount) keys")
         modules.formUnion(info.records("module").compactMap { $0.values["name"].map(String.init) })
-        if let count = info["search_number_of_indexes"], count != "0" {
-            limitFindings.append("\(count) search indexes of \(address)")
+        if info.calls.isEmpty {
+            notes.append(
+                "\(address) does not report which commands it has served: check that Martlet has "
+                    + "those that your programs use.")
         }
         for (name, calls) in info.calls
         where calls > 0 && CommandTable.find(Array(name.utf8)) == nil
-            && !Self.replicationCommands.contains(name) && !name.hasPrefix("cluster|")
+            && !Self.replicationCommands.contains(name)
+            && !["cluster|", "_ft."].contains(where: name.lowercased().hasPrefix)
         {
             commands[name.uppercased().replacing("|", with: " "), default: 0] += calls
-        }
-        for (number, count) in info.databases where number >= KeySelection.databaseCount {
-            limitFindings.append("database \(number) of \(address), with \(count) keys")
         }
         if let policy = info["maxmemory_policy"], policy != "noeviction", info["maxmemory"] != "0" {
             limitFindings.append(
                 "eviction by \(policy) on \(address): the cluster evicts only within a size bound")
+        }
+    }
+
+    private mutating func noteDatabases(of connection: SourceConnection, product: String) throws {
+        let (address, databases) = (connection.address, try connection.databases())
+        let counts = databases.compactMap(\.keyCount)
+        let total = counts.isEmpty ? "an unknown number of" : "\(counts.reduce(0, +))"
+        servers.append("\(address): \(product), \(total) keys")
+        for database in databases where database.number >= KeySelection.databaseCount {
+            guard let count = database.keyCount else { continue }
+            limitFindings.append("database \(database.number) of \(address), with \(count) keys")
+        }
+        if try connection.mayHideDatabases() {
+            notes.append("\(address) denies SELECT, so only its database 0 can be read.")
+        }
+    }
+
+    private mutating func noteIndexes(of connection: SourceConnection) throws {
+        guard let indexes = try connection.indexes() else {
+            return limitFindings.append("search indexes: \(connection.address) refuses FT._LIST")
+        }
+        for index in indexes {
+            if let refusal = index.refusal {
+                limitFindings.append("index \(index.name.quoted): \(refusal)")
+            } else {
+                notes.append("The definition of the index \(index.name.quoted) is copied.")
+            }
         }
     }
 
@@ -122,26 +159,27 @@ struct Preflight {
             // The user may run it, and is not the follower yet.
         }
         do {
-            if try await target.follower() == nil { try await target.requireEmpty(isExact: false) }
+            if try await target.follower() == nil { try await target.requireEmpty() }
         } catch Failure.failed(let reason) {
             limitFindings.append("all keys: \(reason)")
         }
     }
 
-    private mutating func inspectAccess(_ source: Source, _ address: SocketAddress) async throws {
-        let reader = try SourceReader(source.connect(to: address))
-        if try reader.connection.callIfAllowed("CONFIG", "GET", "min-replicas-to-write") == nil {
+    /// Returns whether the keys can be read.
+    private mutating func inspectAccess(_ source: Source, _ address: SocketAddress) async throws
+        -> Bool
+    {
+        let connection = try source.connect(to: address)
+        if try connection.callIfAllowed("CONFIG", "GET", "min-replicas-to-write") == nil {
             notes.append(
                 "\(address) refuses CONFIG: stop its writers, and cut over with --no-fence."
             )
         }
-        do {
-            try await reader.read([Array("martlet-dump".utf8)], in: 0, withOffsets: !scans) { _ in }
-        } catch Failure.failed(let reason) {
-            limitFindings.append("keys that have to be read or verified: \(reason)")
-        } catch is SourceOutage {
-            // The key is in a slot of another primary, which is checked after the permissions.
+        guard let reason = try await source.refusalOfReads(by: address, withOffsets: !scans) else {
+            return true
         }
+        limitFindings.append("keys that have to be read or verified: \(reason)")
+        return false
     }
 
     /// Nothing is written to the source, so without `CONFIG` only its own writers can show this.
@@ -174,41 +212,6 @@ struct Preflight {
             isWritten == true
                 ? "\(address) receives writes, but sends no keyspace notifications. " + advice
                 : "\(address) is idle, so it is unknown whether it sends keyspace notifications.")
-    }
-
-    private mutating func inspectKeys(_ reader: SourceReader, _ selection: KeySelection)
-        async throws
-    {
-        for (database, _) in try reader.connection.info("keyspace").databases {
-            try await reader.connection.scan(database) { page in
-                let names = page.filter(selection.includes)
-                let facts = try zip(reader.types(of: names), reader.sizes(of: names))
-                var doubtful: [[UInt8]] = []
-                for (name, (type, size)) in zip(names, facts) {
-                    if !SourceReader.supports(type: type) {
-                        keys.note("module type \(type)", name: name)
-                    } else if name.count > KeyRequest.keySizeMax {
-                        keys.note(Applier.tooLarge, name: name)
-                    } else if !limits.surelyHolds(type: type, size: size) {
-                        doubtful.append(name)
-                    }
-                }
-                try await reader.read(doubtful, in: database) { readings in
-                    for reading in readings { try await inspect(reading) }
-                }
-            }
-        }
-    }
-
-    /// Decides as the follower will.
-    private mutating func inspect(_ reading: SourceReader.Reading) async throws {
-        switch reading.contents {
-        case .absent: break
-        case .unsupported(let type): keys.note(type, name: reading.key)
-        case .value(let value):
-            let write = try await ValueWrite(value, key: reading.key, expiryMs: nil, limits)
-            if write == nil { keys.note(Applier.tooLarge, name: reading.key) }
-        }
     }
 
     // MARK: The report

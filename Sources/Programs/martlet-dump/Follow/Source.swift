@@ -59,7 +59,7 @@ struct Source: Sendable {
             do {
                 let connection = try connect(to: candidate, timeoutMs: 5000)
                 let info = try connection.info()
-                if info.isCluster { return try clusterShards(connection) }
+                if try connection.isCluster(info) { return try clusterShards(connection) }
                 if let primary = info.primary {
                     candidates.insert(primary, at: 0)
                     if isTrusted { trustedCount += 1 }
@@ -82,7 +82,7 @@ struct Source: Sendable {
     /// Cluster's slot map decides that by itself.
     func requireSolePrimary(_ primary: SourceConnection, of shard: SpoolState.Shard) throws {
         let info = try primary.info()
-        guard !info.isCluster else { return }
+        guard try !primary.isCluster(info) else { return }
         for server in [address] + shard.replicas
         where server != primary.address && !info.replicas.contains(server) {
             guard let other = try infoUnlessStopped(of: server), other.isPrimary,
@@ -139,7 +139,7 @@ struct Source: Sendable {
 
     /// Whether a primary of a Redis Cluster is moving keys to or from another one.
     static func isMigratingSlots(_ connection: SourceConnection) throws -> Bool {
-        guard try connection.info("cluster").isCluster else { return false }
+        guard try connection.isCluster(connection.info("cluster")) else { return false }
         let nodes = try connection.call("CLUSTER", "NODES").bulkText ?? ""
         return nodes.contains("->-") || nodes.contains("-<-")
     }
@@ -150,6 +150,11 @@ struct Source: Sendable {
         guard try connection.callIfAllowed("REPLCONF", "capa", "psync2") != nil else {
             return "\(address) refuses REPLCONF"
         }
+        // Without these, a cut-over could not tell that the last write has arrived.
+        let info = try connection.info("replication")
+        guard !info.replicationID.isEmpty, info["master_repl_offset"] != nil else {
+            return "\(address) reports no replication offset"
+        }
         // A server that allows it still starts no sync, because a reply is pending and the offset
         // is no number.
         try connection.send([["PING"], [psyncCommand, "?", "probe"]])
@@ -158,5 +163,24 @@ struct Source: Sendable {
         if text.contains("pending output") || text.contains("not an integer") { return nil }
         if let outage = connection.problem(text, of: "PSYNC") as? SourceOutage { throw outage }
         return "\(address) refuses PSYNC"
+    }
+
+    /// Why the server's keys cannot be listed or read; nil if they can.
+    func refusalOfReads(by address: SocketAddress, withOffsets: Bool) async throws -> String? {
+        let (reader, key) = (try SourceReader(connect(to: address)), Array("martlet-dump".utf8))
+        do {
+            for database in try reader.connection.databases() {
+                try reader.connection.select(database.number)
+            }
+            try reader.connection.call("SCAN", 0, "COUNT", 1)
+            _ = try reader.types(of: [key])
+            _ = try reader.connection.missing(among: [key], in: 0)
+            try await reader.read([key], in: 0, withOffsets: withOffsets) { _ in }
+        } catch Failure.failed(let reason) {
+            return reason
+        } catch is SourceOutage {
+            // The key is in a slot of another primary, which is checked after the permissions.
+        }
+        return nil
     }
 }

@@ -145,8 +145,24 @@ final class SourceConnection {
         self.database = database
     }
 
+    /// Returns whether the server has the database, and allows its use.
+    func selectIfAllowed(_ database: UInt64) throws -> Bool {
+        guard try database == self.database || callIfAllowed("SELECT", String(database)) != nil
+        else { return false }
+        self.database = database
+        return true
+    }
+
+    /// Any field may be missing. A server that does not know the section is asked for all it has.
     func info(_ section: String = "default") throws -> SourceInfo {
-        SourceInfo(try call("INFO", section))
+        let info = SourceInfo(try callIfAllowed("INFO", section) ?? .null)
+        return info.isEmpty ? SourceInfo(try call("INFO")) : info
+    }
+
+    /// Whether the server with this `INFO` is a member of a Redis Cluster.
+    func isCluster(_ info: SourceInfo) throws -> Bool {
+        guard info["cluster_enabled"] == nil else { return info.isCluster }
+        return SourceInfo(try callIfAllowed("CLUSTER", "INFO") ?? .null)["cluster_state"] != nil
     }
 
     /// How much may be asked of the server at once, by the memory that it has left.
@@ -167,30 +183,6 @@ final class SourceConnection {
             try send(group.map(command))
             return try group.map { _ in try receive() }
         }
-    }
-
-    /// Those of the keys that the database lacks.
-    func missing(among keys: [[UInt8]], in database: UInt64) throws -> [[UInt8]] {
-        guard !keys.isEmpty else { return [] }
-        try select(database)
-        let replies = try ask(about: keys, { ["EXISTS", $0] }, receive: { try receive("EXISTS") })
-        return zip(keys, replies).filter { $1 == .integer(0) }.map(\.0)
-    }
-
-    /// Passes the keys of a database to `body`, in pages. A key can occur twice.
-    func scan(_ database: UInt64, _ body: ([[UInt8]]) async throws -> Void) async throws {
-        var (cursor, count) = (DatabaseReader.firstCursor, ReadBudget.firstNameCount)
-        repeat {
-            try select(database)
-            let parts = try call("SCAN", cursor, "COUNT", count).elements
-            guard parts.count == 2, let next = parts[0].bulkBytes else {
-                throw Failure.failed("\(address) sent an invalid reply to SCAN")
-            }
-            let names = parts[1].elements.compactMap(\.bulkBytes)
-            count = try budget().nameCount(after: count, size: names.reduce(0) { $0 + $1.count })
-            try await body(names)
-            cursor = next
-        } while cursor != DatabaseReader.firstCursor
     }
 }
 

@@ -2,11 +2,14 @@ internal import MartletFollowing
 internal import MartletPlatform
 internal import MartletRESP
 
-/// A server's reply to `INFO`.
+/// A server's reply to `INFO`. Providers leave out fields and whole sections.
 struct SourceInfo {
     private let fields: [(name: Substring, value: Substring)]
+    /// Whether it does not even have a section's heading.
+    let isEmpty: Bool
 
     init(_ reply: Reply) {
+        isEmpty = reply.bulkText?.allSatisfy(\.isWhitespace) ?? true
         fields = (reply.bulkText ?? "").split(whereSeparator: \.isNewline).compactMap { line in
             let parts = line.split(separator: ":", maxSplits: 1)
             return parts.count == 2 ? (parts[0], parts[1]) : nil
@@ -34,7 +37,7 @@ struct SourceInfo {
     }
 
     var isCluster: Bool { self["cluster_enabled"] == "1" }
-    var isPrimary: Bool { self["role"] == "master" }
+    var isPrimary: Bool { self["role"] ?? "master" == "master" }
     var replicationID: String { self["master_replid"] ?? "" }
     var offset: Int { self["master_repl_offset"].flatMap { Int($0) } ?? 0 }
 
@@ -65,14 +68,16 @@ struct SourceInfo {
         }
     }
 
-    /// Those that have keys.
+    /// Those that it lists, with their numbers of keys. Others may have keys too.
     var databases: [(number: UInt64, keyCount: Int)] {
         records("db").compactMap { suffix, values in
-            UInt64(suffix).map { ($0, values["keys"].flatMap { Int($0) } ?? 0) }
+            guard let count = values["keys"].flatMap({ Int($0) }) else { return nil }
+            return UInt64(suffix).map { ($0, count) }
         }
     }
 
-    var keyCount: Int { databases.reduce(0) { $0 + $1.keyCount } }
+    /// Nil if it lists no database.
+    var keyCount: Int? { databases.isEmpty ? nil : databases.reduce(0) { $0 + $1.keyCount } }
 
     private static func address(_ host: String?, _ port: String?) -> SocketAddress? {
         guard let host, let port = port.flatMap({ UInt16($0) }), port > 0 else { return nil }

@@ -14,6 +14,8 @@ struct SourceReader {
         case value(SpooledValue)
         /// With the name of its type.
         case unsupported(String)
+        /// A document, which has no parts, and is larger than the server's free memory.
+        case noRoom
     }
 
     struct Reading {
@@ -27,6 +29,8 @@ struct SourceReader {
         /// False if the key was written while its parts were read. `info` is then from before.
         var isExact = true
     }
+
+    static let noRoom = "a document that is larger than the room below the source's maxmemory"
 
     private static let lengthCommands = [
         "string": "STRLEN", "hash": "HLEN", "set": "SCARD", "list": "LLEN", "zset": "ZCARD",
@@ -64,12 +68,20 @@ struct SourceReader {
         let sized = Array(zip(keys, try sizes(of: keys)))
         for group in budget.groups(of: sized, size: { $0.0.count + $0.1 }) {
             try connection.select(database)
-            if let (key, size) = group.first, size > budget.wholeSizeMax {
+            if let (key, size) = group.first, size > budget.wholeSizeMax,
+                try !isDocumentWithRoom(key, size: size)
+            {
                 try await take([readInParts(key, size: size, withOffset: withOffsets)])
             } else {
                 try await take(dump(group.map(\.0), withOffsets: withOffsets))
             }
         }
+    }
+
+    /// A document has to be read whole. Its payload is usually much smaller than `size`.
+    private func isDocumentWithRoom(_ key: [UInt8], size: Int) throws -> Bool {
+        try types(of: [key]) == [DocumentValue.typeName]
+            && size <= connection.info("memory").freeBytes ?? .max
     }
 
     // MARK: Sizes
@@ -140,7 +152,7 @@ struct SourceReader {
             return .value(SpooledValue(try DumpPayload.decode(bytes, sizeMax: .max)))
         } catch {
             if case .unsupported(let type) = error { return .unsupported(type) }
-            return .unsupported("value in an unknown format")
+            return .unsupported("value in an unknown format (\(DumpPayload.format(of: bytes)))")
         }
     }
 
@@ -177,9 +189,7 @@ struct SourceReader {
 
     private func readParts(_ key: [UInt8], size: Int) async throws -> Contents {
         let (type, partSize) = (try types(of: [key])[0], try connection.budget().pipelineSizeMax)
-        guard type != DocumentValue.typeName else {
-            return .unsupported("a JSON document that is too large to read at once")
-        }
+        guard type != DocumentValue.typeName else { return .noRoom }
         guard let command = Self.lengthCommands[type] else {
             return type == "none" ? .absent : .unsupported("module type \(type)")
         }

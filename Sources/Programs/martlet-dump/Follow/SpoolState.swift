@@ -43,6 +43,7 @@ struct SpoolState: Sendable, Equatable {
     var lastNumber = 0
     /// Shards that are no longer followed, and whose checkpoints may not be sealed yet.
     var retired: [Int] = []
+    var indexes: [IndexCopy] = []
 
     init() { id = String(UInt64.random(in: 1 << 60 ... .max), radix: 16) }
 
@@ -57,6 +58,7 @@ struct SpoolState: Sendable, Equatable {
             "members": JSON(members), "exclusions": JSON(exclusions), "started": .bool(hasStarted),
             "shards": .array(shards.map(\.json)), "last_number": .integer(lastNumber),
             "retired": .array(retired.map(JSON.integer)), "scans": .bool(scans),
+            "indexes": .array(indexes.map(\.json)),
         ]
     }
 
@@ -70,6 +72,7 @@ struct SpoolState: Sendable, Equatable {
         (members, exclusions) = (json["members"]?.strings ?? [], json["exclusions"]?.strings ?? [])
         retired = json["retired"]?.elements.compactMap(\.integer) ?? []
         scans = json["scans"]?.bool == true
+        indexes = json["indexes"]?.elements.compactMap(IndexCopy.init) ?? []
         shards = all.compactMap(Shard.init)
         guard shards.count == all.count else { return nil }
     }

@@ -111,17 +111,21 @@ struct Target: Sendable {
     // MARK: Keys
 
     /// Passes the keys of a database to `body` in pages, with a client of that database.
-    func scan(_ database: Int, _ body: ([[UInt8]], Martlet) async throws -> Void) async throws {
+    ///
+    /// - Parameter countMax: it ends with the page that reaches this.
+    func scan(
+        _ database: Int, countMax: Int = .max, _ body: ([[UInt8]], Martlet) async throws -> Void
+    ) async throws {
         try await withClient(of: database) { client in
-            var cursor = DatabaseReader.firstCursor
+            var (cursor, count) = (DatabaseReader.firstCursor, 0)
             repeat {
                 let page = try await client.insist {
                     try await client.command("SCAN", cursor, "COUNT", 1000, isRead: true)
                 }
                 let keys = try page.item(1).list.map { try $0.bytes }
                 if !keys.isEmpty { try await body(keys, client) }
-                cursor = try page.item(0).bytes
-            } while cursor != DatabaseReader.firstCursor
+                (cursor, count) = (try page.item(0).bytes, count + keys.count)
+            } while cursor != DatabaseReader.firstCursor && count < countMax
         }
     }
 
@@ -132,11 +136,12 @@ struct Target: Sendable {
         try await body(database == 0 ? client : Martlet(configuration))
     }
 
-    /// - Parameter isExact: whether to scan also the databases that count no keys.
-    func requireEmpty(isExact: Bool) async throws {
-        let counted = try await Self.info("keyspace", of: client).databases.map(\.number)
-        for database in 0..<KeySelection.databaseCount
-        where isExact || counted.contains(UInt64(database)) {
+    func indexNames() async throws -> Set<[UInt8]> {
+        try await Set(client.command("FT._LIST", isRead: true).list.map { try $0.bytes })
+    }
+
+    func requireEmpty() async throws {
+        for database in 0..<KeySelection.databaseCount {
             try await scan(database) { keys, _ in
                 throw Failure.failed(
                     "the cluster must be empty, but database \(database) has keys such as "

@@ -5,23 +5,23 @@ internal import MartletPlatform
 internal import MartletRDB
 internal import MartletRESP
 
-/// `martlet-dump verify`: compares every key and function library of the source and the cluster.
+/// `martlet-dump verify`: compares the keys, function libraries and indexes of both sides.
 final class Verifier {
     private struct Difference {
-        /// Nil for a function library.
+        /// Nil unless it is a key.
         let database: UInt64?
         let key: [UInt8]
         let reason: String
+        var kind = "key"
 
         var text: String {
-            let place = database.map { "key \(key.quoted) in database \($0)" }
-            return "\(place ?? "function library \(key.quoted)"): \(reason)"
+            "\(kind) \(key.quoted)\(database.map { " in database \($0)" } ?? ""): \(reason)"
         }
 
         var json: JSON {
             [
                 "database": database.map(JSON.exact) ?? .null, "key": .string(key.percentEncoded),
-                "reason": .string(reason),
+                "reason": .string(reason), "kind": .string(kind),
             ]
         }
     }
@@ -29,6 +29,9 @@ final class Verifier {
     private static let fileName = "differences.json"
     /// Further differences are only counted.
     private static let listedMax = 1000
+    /// The sample that a cut-over compares, for each database of either side: about so many keys,
+    /// or as many as it gets to in this time.
+    private static let (sampleCount, sampleNs): (Int, UInt64) = (1000, 5_000_000_000)
     private static let reportNs: UInt64 = 2_000_000_000
 
     private let migration: Migration
@@ -39,8 +42,9 @@ final class Verifier {
     private let infos: [SourceInfo]
     private var listed: [Difference] = []
     private var (keyCount, differenceCount) = (0, 0)
-    /// Keys that were written too often to be compared.
+    /// Keys that were written too often to be compared, or could not be read.
     private var undecided = Omissions()
+    private var warnings: Set<String> = []
     private var saidNs = SystemClock.monotonicNs()
 
     /// Returns the exit status.
@@ -62,10 +66,11 @@ final class Verifier {
 
     private func run() async throws -> Int32 {
         for index in primaries.indices {
-            try await compareKeys(ofPrimary: index)
+            try await compareKeys(ofPrimary: index, isSample: false)
             try await compareFunctions(ofPrimary: index)
         }
-        for database in 0..<KeySelection.databaseCount { try await findExtraKeys(in: database) }
+        try await findExtraKeys(isSample: false)
+        try await compareIndexes()
         let differences = JSON.array(listed.map(\.json))
         try migration.spool.save(differences, as: Self.fileName)
         if migration.options.has("--json") {
@@ -99,11 +104,35 @@ final class Verifier {
         }
     }
 
+    /// Throws if a sample of the keys of either side differs. Returns how many the source gave.
+    func compareSample() async throws -> Int {
+        for index in primaries.indices { try await compareKeys(ofPrimary: index, isSample: true) }
+        try await findExtraKeys(isSample: true)
+        guard let difference = listed.first else { return keyCount }
+        throw Failure.failed(
+            "a sample of the keys differs, such as \(difference.text). Run 'verify' to list all "
+                + "differences")
+    }
+
+    /// Throws if the cluster lacks an index of the source.
+    func requireIndexes() async throws {
+        try await compareIndexes()
+        guard let difference = listed.first else { return }
+        throw Failure.failed(
+            "\(difference.text). Create an index of that name in the cluster, or drop it on the "
+                + "source")
+    }
+
+    private func warn(_ text: String) {
+        if warnings.insert(text).inserted { Follower.say("Warning: \(text).") }
+    }
+
     private func note(_ difference: Difference) {
         // A scan can return a key twice.
         guard
             !listed.contains(where: {
-                ($0.database, $0.key) == (difference.database, difference.key)
+                ($0.kind, $0.database, $0.key)
+                    == (difference.kind, difference.database, difference.key)
             })
         else { return }
         differenceCount += 1
@@ -132,7 +161,11 @@ final class Verifier {
     private func confirm(_ suspects: [[UInt8]], _ comparison: Comparison) async throws {
         let outcome = try await comparison.examine(suspects)
         for (key, reason) in outcome.differences {
-            note(Difference(database: comparison.database, key: key, reason: reason))
+            if reason == SourceReader.noRoom {
+                undecided.note(reason, name: key)
+            } else {
+                note(Difference(database: comparison.database, key: key, reason: reason))
+            }
         }
         let scans = migration.state.scans
         for key in outcome.undecided {
@@ -144,11 +177,22 @@ final class Verifier {
         Follower.say("\(keyCount) keys and \(differenceCount) differences so far")
     }
 
-    private func compareKeys(ofPrimary index: Int) async throws {
+    private func compareKeys(ofPrimary index: Int, isSample: Bool) async throws {
         let primary = primaries[index]
-        for (database, _) in infos[index].databases {
+        if try primary.connection.mayHideDatabases() {
+            warn("\(primary.shard.primary) denies SELECT, so only its database 0 is compared")
+        }
+        for database in try primary.connection.databases().map(\.number) {
+            let endCount = keyCount + Self.sampleCount
+            let endNs = SystemClock.monotonicNs() + Self.sampleNs
             try await withComparison(index, database) { comparison in
-                try await primary.connection.scan(database) { page in
+                try await primary.connection.scan(
+                    database,
+                    until: {
+                        isSample && (keyCount >= endCount || SystemClock.monotonicNs() > endNs)
+                    }
+                ) { page in
+                    try migration.checkDeadline()
                     let keys = page.filter(primary.selection.includes)
                     keyCount += keys.count
                     try await confirm(comparison.suspects(among: keys), comparison)
@@ -157,12 +201,15 @@ final class Verifier {
         }
     }
 
-    private func findExtraKeys(in database: Int) async throws {
-        try await target.scan(database) { page, client in
-            for (index, primary) in primaries.enumerated() {
-                let missing = try primary.connection.missing(
-                    among: page.filter(primary.selection.includes), in: UInt64(database))
-                try await confirm(missing, comparison(index, UInt64(database), client))
+    private func findExtraKeys(isSample: Bool) async throws {
+        for database in 0..<KeySelection.databaseCount {
+            let countMax = isSample ? Self.sampleCount : .max
+            try await target.scan(database, countMax: countMax) { page, client in
+                for (index, primary) in primaries.enumerated() {
+                    let missing = try primary.connection.missing(
+                        among: page.filter(primary.selection.includes), in: UInt64(database))
+                    try await confirm(missing, comparison(index, UInt64(database), client))
+                }
             }
         }
     }
@@ -176,9 +223,9 @@ final class Verifier {
             try FunctionPayload.decode(payload ?? [], sizeMax: .max, countMax: .max)
         }
         guard let payload = try primary.connection.callIfAllowed("FUNCTION", "DUMP") else {
-            return Follower.say(
-                "Warning: \(primary.shard.primary) denies FUNCTION DUMP, so its function libraries "
-                    + "are not compared.")
+            return warn(
+                "\(primary.shard.primary) denies FUNCTION DUMP, so its function libraries are not "
+                    + "compared")
         }
         let before = try libraries(in: payload.bulkBytes)
         guard !before.isEmpty else { return }
@@ -189,8 +236,29 @@ final class Verifier {
         let after = try libraries(in: primary.connection.call("FUNCTION", "DUMP").bulkBytes)
         for code in before where after.contains(code) && !copies.contains(code) {
             let head = Array(code.prefix { $0 != UInt8(ascii: "\n") })
-            note(
-                Difference(database: nil, key: head, reason: "missing or different in the cluster"))
+            let reason = "missing or different in the cluster"
+            note(Difference(database: nil, key: head, reason: reason, kind: "function library"))
+        }
+    }
+
+    // MARK: Indexes
+
+    private func compareIndexes() async throws {
+        let (indexes, names) = try await migration.waitForIndexes(
+            of: primaries[0], target, isFollowed: isFollowed)
+        guard let indexes else {
+            return warn("\(primaries[0].shard.primary) denies FT._LIST, so no index is copied")
+        }
+        for index in indexes {
+            let copy = migration.state.indexes.first { $0.matches(index) }
+            if !names.contains(index.name) {
+                let reason = "only in the source" + (copy?.refusal.map { " (\($0))" } ?? "")
+                note(Difference(database: nil, key: index.name, reason: reason, kind: "index"))
+            } else if copy == nil || copy?.refusal != nil {
+                warn(
+                    "the cluster's index \(index.name.quoted) is not the follower's copy, so its "
+                        + "definition may differ from the source's")
+            }
         }
     }
 }

@@ -46,7 +46,7 @@ final class KeyCopier {
     /// Those in which only the target has keys, as after an import of just some databases.
     func unusedDatabases() async throws -> [Int] {
         var unused: [Int] = []
-        for database in target.databases.sorted() where database < source.count {
+        for database in try target.databases().sorted() where database < source.count {
             let all = DatabaseReader(
                 client: try source.client(of: database), database: database, pattern: "*",
                 wholeSizeMax: options.wholeSizeMax)

@@ -30,7 +30,7 @@ struct MirrorOptions: Equatable {
     private(set) var stopsWhenCurrent = false
     private(set) var exclusions: [String] = []
     private(set) var isForced = false
-    private var tls = ToolTLSOptions()
+    private(set) var tls = ToolTLSOptions()
 
     /// Returns false if the option is not one of these.
     mutating func take(_ word: String, _ rest: inout ArraySlice<String>) throws(Failure) -> Bool {

@@ -6,6 +6,7 @@ internal import MartletObjects
 internal import MartletPlatform
 internal import MartletRDB
 internal import MartletRESP
+internal import MartletTLS
 
 /// Where to look for a mirror's target when the server in its URL has failed over.
 struct TargetServers: Equatable {
@@ -40,6 +41,8 @@ final class MirrorTarget {
     private static let formerServerNsMax: UInt64 = 60_000_000_000
 
     private let configuration: Martlet.Configuration
+    /// Unlike a client's connections, this one can try any database.
+    private let connect: (SocketAddress) throws -> SourceConnection
     private let sourceID: String
     private var clients: [Connection: Martlet] = [:]
     private var primaries: [Primary] = []
@@ -56,8 +59,14 @@ final class MirrorTarget {
     var hasSoleCopies = false
 
     /// - Parameter sourceID: of the cluster that is mirrored.
-    init(_ configuration: Martlet.Configuration, sourceID: String, known: TargetServers) {
-        (self.configuration, self.sourceID) = (configuration, sourceID)
+    init(_ url: RedisURL, _ options: MirrorOptions, sourceID: String, known: TargetServers) throws {
+        (configuration, self.sourceID) = (try options.configuration(for: url), sourceID)
+        var (url, tls) = (url, options.tls)
+        url.password = configuration.password?.storedBytes
+        if url.usesTLS { tls.set("--tls", to: "") }
+        connect = { [url, client = try tls.makeClient()] in
+            try SourceConnection(to: $0, url, tls: client, timeoutMs: 10_000)
+        }
         (seed, replicationID) = (configuration.nodes[0], known.replicationID)
         note(known.addresses)
     }
@@ -65,9 +74,6 @@ final class MirrorTarget {
     var servers: TargetServers {
         TargetServers(addresses: seenNs.keys.sorted(), replicationID: replicationID)
     }
-
-    /// Those that had keys at the last `refresh`.
-    var databases: Set<Int> { Set(primaries.flatMap(\.info.databases).map { Int($0.number) }) }
 
     var address: String { configuration.nodes[0] }
 
@@ -296,11 +302,27 @@ final class MirrorTarget {
         return found
     }
 
+    /// Those that may have keys.
+    func databases() throws -> Set<Int> { try Set(primaries.flatMap(databases(of:))) }
+
+    /// By `INFO` at the last `refresh`. If that lists none, the server is asked for each.
+    private func databases(of primary: Primary) throws -> [Int] {
+        guard primary.info.keyCount == nil, let address = SocketAddress(primary.address) else {
+            return primary.info.databases.map { Int(clamping: $0.number) }
+        }
+        do {
+            return try connect(address).databases().filter { $0.keyCount != 0 }
+                .map { Int(clamping: $0.number) }
+        } catch let outage as SourceOutage {
+            throw ClientError(.disconnected, "\(outage)", .notDone)
+        }
+    }
+
     /// Passes the names of all keys that match to `take`, a page at a time.
     func scan(_ database: Int, matching pattern: String, take: ([Key]) async throws -> Void)
         async throws
     {
-        for primary in primaries where primary.info["db\(database)"] != nil {
+        for primary in primaries where try databases(of: primary).contains(database) {
             var (cursor, count) = (DatabaseReader.firstCursor, ReadBudget.firstNameCount)
             repeat {
                 let page = try await call(

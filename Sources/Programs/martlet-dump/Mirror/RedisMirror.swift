@@ -46,8 +46,8 @@ final class RedisMirror {
         configuration.consistency = Consistency(r: .quorum, pr: .quorum)
         self.options = options
         source = try await Databases(configuration)
-        target = MirrorTarget(
-            try options.mirror.configuration(for: url), sourceID: source.clusterID,
+        target = try MirrorTarget(
+            url, options.mirror, sourceID: source.clusterID,
             known: state.servers)
         if options.mirror.isForced {
             state.sparedDatabases = []

@@ -42,16 +42,16 @@ final class KeyRepair {
     /// Compares every key of both sides, and repairs those that differ.
     ///
     /// - Parameter afterPage: gets the number of the source's keys in it.
-    func pass(over info: SourceInfo, afterPage: (Int) async throws -> Void) async throws -> Repaired
-    {
+    func pass(audit: ScanAudit?, afterPage: (Int) async throws -> Void) async throws -> Repaired {
         let isFirst = writer.checkpoint == Checkpoint()
         repaired = Repaired()
-        // This invalidates the batches of earlier attempts, which may still be on their way.
-        try await writer.add(.init(then: position))
+        // This invalidates the batches of earlier attempts, which may still be on their way. The
+        // first pass leaves that to its first keys: a checkpoint says that the copy has begun.
+        if !isFirst { try await writer.add(.init(then: position)) }
         try await writer.drain()
-        for (database, _) in info.databases {
+        for database in try reader.connection.databases().map(\.number) {
             try await withCluster(database) { cluster in
-                try await reader.connection.scan(database) { page in
+                try await reader.connection.scan(database, audit: audit) { page in
                     let keys = page.filter(selection.includes)
                     try await reader.read(keys, in: database) {
                         try await repair($0, in: database, comparingWith: isFirst ? nil : cluster)

@@ -123,7 +123,8 @@ final class Scanner {
         }
         let before = try inspect()
         try await copyLibraries(before)
-        _ = try await repair.pass(over: before) { _ in try await serve() }
+        // The final pass checks for keys that a scan misses.
+        _ = try await repair.pass(audit: nil) { _ in try await serve() }
         let end = ContinuousClock.now
         let rest = max(end - start, Self.inspectionInterval)
         feed.update { $0.scan?.passCount += 1 }
@@ -147,7 +148,7 @@ final class Scanner {
                     isNotified ? "arriving" : isSubscribed ? "not arriving" : "not subscribed"
             }
             // Expiry and eviction count as no writes, but change the number of keys.
-            let hasChanged = isWritten || info.keyCount != before.keyCount
+            let hasChanged = isWritten || info.keyCount == nil || info.keyCount != before.keyCount
             let isRested = ContinuousClock.now >= end + rest * (isNotified ? Self.restFactor : 1)
             if hasGap || hasChanged && isRested { return }
             if Self.silentCallCount(info) != Self.silentCallCount(before) { return }
@@ -158,11 +159,21 @@ final class Scanner {
     private func finish() async throws {
         // What is queued was read before that.
         try await writer.drain()
+        do {
+            try await passUntilEqual()
+        } catch let error as IncompleteScan {
+            try await writer.drain()
+            response.difference = "\(error)"
+        }
+        response.isDone = true
+        try response.publish(in: feed.spool, for: feed.number)
+    }
+
+    private func passUntilEqual() async throws {
         for _ in 0..<Self.finalPassesMax {
-            let info = try inspect()
-            try await copyLibraries(info)
+            try await copyLibraries(inspect())
             response.comparedCount = 0
-            let repaired = try await repair.pass(over: info) { count in
+            let repaired = try await repair.pass(audit: ScanAudit(isQuiet: true)) { count in
                 response.comparedCount += count
                 try response.publish(in: feed.spool, for: feed.number)
                 let request = try ScanRequest.load(from: feed.spool, of: feed.number)
@@ -176,8 +187,6 @@ final class Scanner {
             response.difference = try await repair.firstDifference(among: repaired.keys)
             if response.difference == nil { break }
         }
-        response.isDone = true
-        try response.publish(in: feed.spool, for: feed.number)
     }
 
     // MARK: Between passes and their pages
