@@ -110,6 +110,13 @@ public struct LinkedFolder {
             try remove(other)
         }
         try pinned.link(into: path(number))
+        // RocksDB has synced only the SST files. Storing the header syncs the folder.
+        let logs = pinned.files.filter { !$0.name.hasSuffix(".sst") }.map {
+            "\(path(number))/\($0.name)"
+        }
+        for path in logs + [store.title] {
+            try withFiles { () throws(PlatformError) in try FileSystem.synchronize(path) }
+        }
         let entries = pinned.files.map { file -> JSON in
             [
                 "name": .string(file.name), "size": .integer(file.size),

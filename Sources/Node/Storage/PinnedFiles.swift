@@ -58,8 +58,7 @@ public final class PinnedFiles: Sendable {
             "\(name) \(facts.st_size) \(facts.st_ino) \(facts.st_mtim.tv_sec).\(facts.st_mtim.tv_nsec)"
     }
 
-    /// Gives the files second names in a new folder of the same file system. Durable when this
-    /// returns.
+    /// Gives the files second names in a new folder of the same file system.
     public func link(into folder: String) throws(StorageError) {
         try DataDirectory.create(folder)
         for file in files {
@@ -70,8 +69,7 @@ public final class PinnedFiles: Sendable {
                 throw .io(reason: DataDirectory.failure("link", target))
             }
         }
-        try storage.sync()
-        try DataDirectory.syncParent(of: folder + "/.")
+
     }
 
     /// Checks every block of an SST file, and has the database repair one that is corrupt.

@@ -32,7 +32,7 @@ final class SnapshotKeeper: Sendable {
         var failureCount = 0
     }
 
-    private static let tickMs: UInt64 = 500
+    private static let tickMs: UInt64 = 1000
 
     private let keeper: BackupKeeper
     private let state = Mutex(State())
