@@ -22,4 +22,20 @@ public enum Figures {
         }
         return String(text.reversed())
     }
+
+    /// The two largest units: `3 d 4 h`, `12 s`.
+    public static func span(seconds: Int) -> String {
+        let units = [(86_400, "d"), (3600, "h"), (60, "min"), (1, "s")]
+        guard let first = units.firstIndex(where: { seconds >= $0.0 }) else { return "0 s" }
+        var text = "\(seconds / units[first].0) \(units[first].1)"
+        if first + 1 < units.count {
+            let rest = seconds % units[first].0 / units[first + 1].0
+            text += rest > 0 ? " \(rest) \(units[first + 1].1)" : ""
+        }
+        return text
+    }
+
+    public static func plural(_ count: Int, _ noun: String) -> String {
+        "\(count) \(noun)" + (count == 1 ? "" : "s")
+    }
 }

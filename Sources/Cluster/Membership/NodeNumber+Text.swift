@@ -7,10 +7,15 @@ extension [NodeNumber] {
         (count == 1 ? "node " : "nodes ") + map(\.description).joined(separator: ", ")
     }
 
-    /// What ends a wait for these members, which are down.
+    /// "node 3 is", or "nodes 3, 4 are".
+    public var are: String { named + (count == 1 ? " is" : " are") }
+
+    /// What ends a wait for these members, which are down. It names the dry run, since forgetting
+    /// them may lose data.
     public var startOrForget: String {
         let numbers = map(\.description).joined(separator: " ")
-        return "start \(count == 1 ? "it" : "them"), or run 'martletctl forget \(numbers)' if "
-            + "\(count == 1 ? "it is" : "they are") permanently lost"
+        let (them, they) = count == 1 ? ("it", "it is") : ("them", "they are")
+        return "start \(them); if \(they) permanently lost, 'martletctl forget --plan \(numbers)' "
+            + "shows what removing \(them) would lose"
     }
 }

@@ -13,40 +13,16 @@ public struct QuorumLoss: Hashable, Sendable, CustomStringConvertible {
     public var remedy: String { nodes.startOrForget }
     public var description: String { "\(message): \(remedy)" }
 
-    /// Who replicates which keys, and under which quorums.
-    fileprivate struct Layout {
-        let table: PlacementTable
-        let counts: ReplicaCounts
-        let keyspaces: Keyspaces
-
-        func policy(of prefix: [UInt8], _ defaults: Quorums) -> Policy {
-            var quorums = defaults
-            let own = keyspaces.policy(of: prefix)?.quorums
-            for name in Quorums.Name.allCases { quorums[name] = own?[name] ?? defaults[name] }
-            return Policy(count: counts.count(of: prefix), quorums: quorums)
-        }
-    }
-
-    fileprivate struct Policy: Hashable {
-        let count: Int
-        let quorums: Quorums
-
-        /// How many of so many replicas a request needs. Unset, r and w are majorities.
-        func needed(_ name: Quorums.Name, of replicas: Int) -> Int {
-            let unset = name.mayBeZero ? 0 : replicas / 2 + 1
-            return min(quorums[name]?.count(of: replicas) ?? unset, replicas)
-        }
-    }
-
     /// - Parameter defaults: the quorums of keys whose keyspace sets none.
     fileprivate init?(
-        from before: Layout, to after: Layout, down: Set<NodeNumber>, _ defaults: Quorums
+        from before: ReplicaLayout, to after: ReplicaLayout, down: Set<NodeNumber>,
+        _ defaults: Quorums
     ) {
         let partitioning = after.table.partitioning
         let earlier =
             before.table.partitioning == partitioning
             ? before.table : before.table.split(into: partitioning)
-        var policies: [(before: Policy, after: Policy)] = []
+        var policies: [(before: ReplicaLayout.Policy, after: ReplicaLayout.Policy)] = []
         for prefix in [[]] + before.keyspaces.prefixes + after.keyspaces.prefixes {
             let pair = (before.policy(of: prefix, defaults), after.policy(of: prefix, defaults))
             if !policies.contains(where: { $0 == pair }) { policies.append(pair) }
@@ -96,19 +72,13 @@ extension Topology {
         by next: Topology, down: Set<NodeNumber>, quorums: Quorums
     ) -> QuorumLoss? {
         guard !down.isEmpty, next.goal != nil else { return nil }
-        return QuorumLoss(from: target, to: next.target, down: down, quorums)
+        return QuorumLoss(from: targetLayout, to: next.targetLayout, down: down, quorums)
             ?? QuorumLoss(from: capacities, to: next.capacities, down: down)
     }
 
     /// What the rest of the plan takes away.
     public func quorumLossAtGoal(down: Set<NodeNumber>, quorums: Quorums) -> QuorumLoss? {
         guard !down.isEmpty, goal != nil else { return nil }
-        let present = QuorumLoss.Layout(
-            table: placement, counts: tiers.counts, keyspaces: keyspaces)
-        return QuorumLoss(from: present, to: target, down: down, quorums)
-    }
-
-    private var target: QuorumLoss.Layout {
-        QuorumLoss.Layout(table: goal ?? placement, counts: wantedCounts, keyspaces: keyspaces)
+        return QuorumLoss(from: presentLayout, to: targetLayout, down: down, quorums)
     }
 }

@@ -25,8 +25,10 @@ extension AdminRouter {
             throw .refused(
                 "the cluster has reached the limit of \(ChangeStream.policiesMax) change policies")
         }
-        if fields.count > 1 || scope.prefix != nil { _ = try changeKeyspace(request, "PUT") }
-        let report = try backend.setChangePolicy(policy)
+        let hasMore = fields.count > 1 || scope.prefix != nil
+        let losses = hasMore ? try changeKeyspace(request, "PUT").losses : nil
+        var report = try backend.setChangePolicy(policy)
+        report.losses = losses
         let name =
             scope.prefix.map { String(decoding: $0, as: UTF8.self) }
             ?? scope.database.map { "database \($0)" } ?? "all keys"

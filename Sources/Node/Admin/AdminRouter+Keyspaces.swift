@@ -14,11 +14,12 @@ extension AdminRouter {
     ) throws(AdminError) -> HTTPResponse {
         guard method != "GET" else { return .json(try backend.keyspaces().json) }
         if method == "PUT", let report = try setChanges(request) { return .json(report.json) }
-        return try changeKeyspace(request, method)
+        return .json(try changeKeyspace(request, method).json)
     }
 
     /// Makes all of a request but its change policy.
-    func changeKeyspace(_ request: HTTPRequest, _ method: String) throws(AdminError) -> HTTPResponse
+    func changeKeyspace(_ request: HTTPRequest, _ method: String) throws(AdminError)
+        -> KeyspaceReport
     {
         if method == "PUT", let number = request.parameter("database") {
             return try setDatabase(number, request.body)
@@ -30,7 +31,7 @@ extension AdminRouter {
         if method == "DELETE" {
             let report = try backend.unsetKeyspace(prefix: prefix)
             log.info("keyspace unset", ["prefix": prefixText])
-            return .json(report.json)
+            return report
         }
         let (quorums, n, mode, atomicity) = try policy(in: request.body)
         let scope = try scope(in: request.body)
@@ -62,10 +63,19 @@ extension AdminRouter {
             let text = mode.mode?.rawValue ?? "DEFAULT"
             log.info("keyspace mode changed", ["prefix": prefixText, "mode": .text(text)])
         }
-        return .json(report.json)
+        return report
     }
 
-    private func setDatabase(_ number: [UInt8], _ body: [UInt8]) throws(AdminError) -> HTTPResponse
+    /// Reads the body of a `PUT`, for a dry run. Size bounds and change policies move nothing.
+    func keyspaceChange(prefix: [UInt8], body: [UInt8]) throws(AdminError) -> TopologyChange {
+        let (quorums, n, mode, atomicity) = try policy(in: body)
+        return .setKeyspace(
+            prefix: prefix, quorums, n: n, mode: mode, atomicity: atomicity,
+            scope: try scope(in: body))
+    }
+
+    private func setDatabase(_ number: [UInt8], _ body: [UInt8]) throws(AdminError)
+        -> KeyspaceReport
     {
         guard let database = Int64(decimal: number).flatMap({ Database($0) }) else {
             throw .refused("'database' must be 0 to \(Database.count - 1)")
@@ -86,11 +96,11 @@ extension AdminRouter {
             } else {
                 try backend.setDatabase(database, isLinearizable: mode != .default)
             }
-        guard let mode else { return .json(report.json) }
+        guard let mode else { return report }
         let text = mode.mode?.rawValue ?? "DEFAULT"
         log.info(
             "database mode changed", ["database": .integer(database.index), "mode": .text(text)])
-        return .json(report.json)
+        return report
     }
 
     private func setBound(_ update: SizeBound.Update, after change: TopologyChange?)

@@ -191,7 +191,9 @@ public struct AdminRouter: Sendable {
         case "/v1/zone": return try answerZone(request)
         case "/v1/replace": return try answerReplace(request)
         case "/v1/plan":
-            guard let dryRun = try DryRun(request) else { return .json(try backend.plan().json) }
+            guard let dryRun = try DryRun(request, keyspaceChange: keyspaceChange) else {
+                return .json(try backend.plan().json)
+            }
             return .json(try backend.preview(dryRun).json)
         case "/v1/commit": return try answerOrder(.commit, request)
         case "/v1/pause": return try answerOrder(.pause, request)

@@ -25,6 +25,8 @@ public struct KeyspaceReport: Sendable {
     public var changePolicies: [ChangeStream.Policy] = []
     /// Of the keys whose keyspace sets none.
     public var atomicity = Keyspace.Atomicity.majority
+    /// What the change gives up; nil unless this answers one.
+    public var losses: [Loss]?
 
     public init(
         epoch: UInt64, n: Int, settings: QuorumReport, keyspaces: [Keyspace], isMoving: Bool = false
@@ -43,7 +45,8 @@ public struct KeyspaceReport: Sendable {
     ///                     "mode", "atomicity", "scope"}],
     ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`],
     ///      "default_atomicity", "default_scope", "scope_change",
-    ///      "changes": [{"prefix", "prefix_hex", "database", "retention_seconds"}]}
+    ///      "changes": [{"prefix", "prefix_hex", "database", "retention_seconds"}],
+    ///      "losses": [`Loss`]}
     ///
     /// `prefix` shows bytes that are no UTF-8 as U+FFFD, `prefix_hex` has them all. A quorum is a
     /// number, `"ONE"`, `"QUORUM"`, `"ALL"`, or null where the settings of each node decide.
@@ -55,7 +58,7 @@ public struct KeyspaceReport: Sendable {
     /// A change policy for all keys has neither a prefix nor a database.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
-        return [
+        let report: JSON = [
             "epoch": .exact(epoch),
             "n": .integer(n),
             "settings": .object(
@@ -70,6 +73,7 @@ public struct KeyspaceReport: Sendable {
             "scope_change": regions.scopeChange.map { .string($0.stage.name) } ?? .null,
             "changes": .array(changePolicies.map(\.json)),
         ]
+        return report.adding(losses)
     }
 
     private func row(_ keyspace: Keyspace) -> JSON {

@@ -23,7 +23,7 @@ public struct PlanReport: Sendable {
 
     private let plan: MovePlan
     private let measures: Measures
-    private var changes: [String]
+    private(set) var changes: [String]
     private let left: Int
     private let isTiered: Bool
     /// One for each region.

@@ -1,4 +1,5 @@
 public import MartletEssentials
+public import MartletMembership
 
 /// What it means to go on without some members: what the admin port answers to `/v1/forget` and
 /// `/v1/recover`, before that is done and when it is.
@@ -25,8 +26,11 @@ public struct RemovalReport: Sendable {
     public var isMade: Bool
     /// What is in the way, as far as the asked node can tell; nil when nothing is.
     public var obstacle: String?
-    /// What it costs, in sentences.
+    /// What it costs, in sentences, besides `losses`.
     public var consequences: [String]
+    public var losses: [Loss] = []
+    /// Why the members may not be lost at all.
+    public var warnings: [String] = []
 
     public init(
         nodes: [RemovedMember], epoch: UInt64, isMade: Bool, obstacle: String?,
@@ -42,9 +46,12 @@ public struct RemovalReport: Sendable {
     /// Scripted against: names may be added, never changed.
     ///
     ///     {"nodes": [{"number", "id", "peer_address", "vnodes"}], "epoch", "made", "obstacle",
-    ///      "consequences": [text]}
+    ///      "consequences": [text], "losses": [`Loss`], "warnings": [text]}
+    ///
+    /// `consequences` ends with the losses.
     public var json: JSON {
-        [
+        let lost = losses.map { $0.message.prefix(1).uppercased() + $0.message.dropFirst() + "." }
+        let report: JSON = [
             "nodes": .array(
                 nodes.map { node in
                     [
@@ -56,7 +63,9 @@ public struct RemovalReport: Sendable {
             "epoch": .exact(epoch),
             "made": .bool(isMade),
             "obstacle": obstacle.map { .string($0) } ?? .null,
-            "consequences": .array(consequences.map { .string($0) }),
+            "consequences": .array((consequences + lost).map(JSON.string)),
+            "warnings": .array(warnings.map(JSON.string)),
         ]
+        return report.adding(losses)
     }
 }

@@ -14,8 +14,11 @@ public struct StatisticsReport: Sendable {
     ///     {"nodes": [{"number", "statistics": null, or
     ///        {"version", "commit", "started_at_ms", "uptime_ms", "unreadiness",
     ///         "warnings": [text], "clients", "keys", "memory_bytes", "shedding_load",
-    ///         "partitions_unavailable", "consistency_mode",
-    ///         "disk": {"state", "size_bytes", "free_bytes", "data_bytes"},
+    ///         "partitions_unavailable", "consistency_mode", "clock_defect",
+    ///         "disk": {"state", "size_bytes", "free_bytes", "floor_bytes", "data_bytes",
+    ///                  "corrupt"},
+    ///         "recent": {"atomicity_fallbacks": [reason], "errors": [code]},
+    ///         "certificate_seconds_left": {"node", "ca"}, "events": [`ClusterEvent`],
     ///         "commands", "writes", "errors": {code: count}, "latency_us": [[from, to, count]],
     ///         "hints": {"records", "bytes", "oldest_seconds", "dirty_partitions",
     ///                   "targets": [node]},

@@ -129,6 +129,10 @@ public struct StatusReport: Sendable {
     /// The state of the plan by which they do: see `PlanReport`.
     public var plan: String?
     public var waits: [WaitReport] = []
+    public var problems: [Problem] = []
+    public var events: [ClusterEvent] = []
+    /// The node's wall clock, which the events' ages are measured by.
+    public var nowMs: UInt64 = 0
     public var shards: Int
     public var connectedClients: Int
     /// An estimate: keys of the partitions that this node holds, replicas of others' included.
@@ -191,7 +195,7 @@ public struct StatusReport: Sendable {
     ///
     ///     {"node": {"id", "number", "version", "uptime_seconds", "ready", "unreadiness", "shards",
     ///               "connected_clients", "keys", "memory_bytes", "disk_free_bytes",
-    ///               "disk_state", "unclean_starts"},
+    ///               "disk_state", "unclean_starts", "now_ms"},
     ///      "cluster": {"id", "epoch", "authority", "partitions", "n", "n_max", "r", "w",
     ///                  "doubts", "keyspaces", "moving", "plan", "feature_level", "w_each"},
     ///      "consensus": {"term", "leader", "voters", "learners", "voters_heard",
@@ -203,7 +207,8 @@ public struct StatusReport: Sendable {
     ///      "views": [{"node", "answered", "sees": [{"node", "liveness"}]}],
     ///      "waits": [`WaitReport`], "load": …, "logs": `LogsReport` or null,
     ///      "bounds": [`BoundReport`], "indexes": [`IndexReport`],
-    ///      "regions": `RegionReport` or null}
+    ///      "regions": `RegionReport` or null, "problems": [`Problem`],
+    ///      "events": [`ClusterEvent`]}
     ///
     /// `share` is the member's part of all vnodes, from 0 to 1. `vnodes_wanted` is another number
     /// than `vnodes` while partitions move. `liveness` is `alive`, `suspect` or `dead`; of `views`,
@@ -226,6 +231,7 @@ public struct StatusReport: Sendable {
                 "disk_free_bytes": .integer(diskFreeBytes),
                 "disk_state": .string(diskState),
                 "unclean_starts": .integer(uncleanStarts),
+                "now_ms": .exact(nowMs),
             ],
             "cluster": [
                 "id": clusterID.map(JSON.string) ?? nil,
@@ -272,6 +278,8 @@ public struct StatusReport: Sendable {
                 }),
             "views": .array(views.map(\.json)),
             "waits": .array(waits.map(\.json)),
+            "problems": .array(problems.map(\.json)),
+            "events": .array(events.map(\.json)),
             "load": load.json,
             "bounds": .array(bounds.map(\.json)), "indexes": .array(indexes.map(\.json)),
             "logs": logs?.json ?? nil,

@@ -48,6 +48,8 @@ public struct TransferReport: Sendable {
     public var refusal: String?
     /// About the layout that the cluster has once nothing moves.
     public var warnings: [String] = []
+    /// What the change gives up; nil unless this answers a change or a dry run.
+    public var losses: [Loss]?
 
     /// Scripted against: names may be added, never changed.
     ///
@@ -56,13 +58,13 @@ public struct TransferReport: Sendable {
     ///                 "vnodes_to_get", "vnodes_to_give", "reachable"}],
     ///      "under_way": [{"partition", "from", "to", "stage", "waits_for": [node]}],
     ///      "plan": `PlanReport`, or null, "waits": [`WaitReport`], "dry_run", "refusal",
-    ///      "warnings": [text]}
+    ///      "warnings": [text], "losses": [`Loss`]}
     ///
     /// `left` counts the vnodes that some node has yet to get. `from` is null where a partition
     /// gets one more replica, `to` where it gets one less. `stage` is `seeding`, `announced`,
     /// `filling`, `serving`, `withdrawn` or `dropping`: see `Transfer.Stage`.
     public var json: JSON {
-        [
+        let report: JSON = [
             "epoch": .exact(epoch),
             "moving": .bool(isMoving),
             "left": .integer(nodes.reduce(0) { $0 + $1.vnodesToGet }),
@@ -74,6 +76,7 @@ public struct TransferReport: Sendable {
             "refusal": refusal.map(JSON.string) ?? .null,
             "warnings": .array(warnings.map(JSON.string)),
         ]
+        return report.adding(losses)
     }
 }
 

@@ -36,7 +36,7 @@ public struct UpgradeReport: Sendable {
         for member in members {
             guard member.isReachable else {
                 return "node \(member.number) is unreachable: start it with the new release, or "
-                    + "remove it with 'martletctl forget \(member.number)' if it is lost"
+                    + "see 'martletctl forget --plan \(member.number)' if it is lost"
             }
             if let reason = member.build?.obstacle(to: highestLevel, at: member.number) {
                 return reason

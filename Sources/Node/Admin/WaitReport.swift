@@ -9,9 +9,14 @@ public struct WaitReport: Hashable, Sendable {
     public struct Circumstances: Sendable {
         /// The members that it cannot reach. Looked up and never iterated.
         public var down: Set<NodeNumber> = []
+        /// Those of them that are running.
+        public var refusing: [Absentee] = []
         /// As members have reported them.
         public var obstacles: [MoveObstacle] = []
         public var hasLeader = true
+        public var voters: [NodeNumber] = []
+        /// The members whose data is unverified. Their votes do not count either.
+        public var unverified: [NodeNumber] = []
         /// Whether a staged plan waits for an operator.
         public var isManual = false
         /// The quorums of keys whose keyspace sets none.
@@ -25,7 +30,7 @@ public struct WaitReport: Hashable, Sendable {
     /// Scripted against: names may be added, never changed.
     public enum Reason: String, Sendable {
         case paused, staged, quorum, clock, corruption, unreadable, unverified, unacknowledged
-        case comparing, hints
+        case comparing, hints, voters
         case noLeader = "no_leader"
         case memberDown = "member_down"
         case memberLost = "member_lost"
@@ -64,7 +69,9 @@ extension WaitReport {
         }
         var waits = [operatorWait(topology, known)].compactMap(\.self)
         if !known.hasLeader { waits.append(noLeader) }
-        waits += topology.awaitedMembers.filter(known.down.contains).map { down($0, topology) }
+        waits += topology.awaitedMembers.filter(known.down.contains).map {
+            down($0, topology, known)
+        }
         if let loss = topology.quorumLossAtGoal(down: known.down, quorums: known.quorums) {
             waits.append(
                 WaitReport(
@@ -72,6 +79,7 @@ extension WaitReport {
         }
         let obstacles = known.obstacles.filter { !known.down.contains($0.node) }
         waits += obstacles.filter { !isExplained($0, by: obstacles) }.map { wait($0, topology) }
+        if let wait = voterWait(topology, known, isAlone: waits.isEmpty) { waits.append(wait) }
         let isCopying = topology.transfers.contains { $0.stage == .seeding || $0.stage == .filling }
         if let rates = known.rates, isCopying, !waits.contains(where: \.isBlocking) {
             waits.append(rateLimit(rates))
@@ -99,6 +107,40 @@ extension WaitReport {
             remedy: "run 'martletctl commit'" + orAbort(topology))
     }
 
+    /// A voter is removed only if a majority of the remaining voters confirms that.
+    ///
+    /// - Parameter isAlone: whether nothing else is being waited for.
+    private static func voterWait(
+        _ topology: Topology, _ known: Circumstances, isAlone: Bool
+    ) -> WaitReport? {
+        let leaving = known.voters.filter { topology.member($0)?.isLeaving == true }
+        guard !leaving.isEmpty else { return nil }
+        let remaining = known.voters.filter { !leaving.contains($0) }
+        let missing = remaining.filter { known.down.contains($0) || known.unverified.contains($0) }
+        let subject = "the decommission of \(leaving.named) waits for the Raft voters"
+        guard missing.isEmpty || 2 * missing.count < remaining.count else {
+            let absent = missing.filter(known.down.contains)
+            return WaitReport(
+                reason: .voters, node: missing[0],
+                message: "\(subject): the \(remaining.count) that remain have no majority without "
+                    + missing.named,
+                remedy: (absent.isEmpty
+                    ? "wait until /ready answers 200 there" : remedy(for: absent, known))
+                    + orAbort(topology))
+        }
+        guard isAlone, topology.movesLeft == 0,
+            !topology.placement.members.contains(where: leaving.contains)
+        else { return nil }
+        return WaitReport(
+            reason: .voters, node: nil, message: "\(subject) to confirm it",
+            remedy: "if this lasts, check that the remaining members are up and reach each other"
+                + orAbort(topology))
+    }
+
+    private static func remedy(for down: [NodeNumber], _ known: Circumstances) -> String {
+        down.map { node in known.refusing.first { $0.node == node } ?? Absentee(node) }.remedy
+    }
+
     private static func orAbort(_ topology: Topology) -> String {
         topology.plan?.isAborted == false ? "; 'martletctl abort' reverts the plan" : ""
     }
@@ -114,11 +156,13 @@ extension WaitReport {
             WaitReport(
                 reason: .memberLost, node: $0,
                 message: "node \($0) is lost, and its replicas have not been replaced",
-                remedy: "run 'martletctl forget \(numbers)'")
+                remedy: "run 'martletctl forget --plan \(numbers)', and then without --plan")
         }
     }
 
-    private static func down(_ node: NodeNumber, _ topology: Topology) -> WaitReport {
+    private static func down(
+        _ node: NodeNumber, _ topology: Topology, _ known: Circumstances
+    ) -> WaitReport {
         var message = "node \(node) cannot be reached"
         if topology.member(node)?.isLeaving == true {
             let held = topology.partitioning.all.count {
@@ -131,7 +175,7 @@ extension WaitReport {
         }
         return WaitReport(
             reason: .memberDown, node: node, message: message,
-            remedy: [node].startOrForget + orAbort(topology))
+            remedy: remedy(for: [node], known) + orAbort(topology))
     }
 
     private static func rateLimit(_ rates: (min: String, max: String, idle: String)) -> WaitReport {

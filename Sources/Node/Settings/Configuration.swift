@@ -24,6 +24,8 @@ public struct Configuration: Sendable, Equatable {
     var passwordFile = ""
     public internal(set) var clusterSecret = Secret("")
     var clusterSecretFile = ""
+    public internal(set) var alternateClusterSecret = Secret("")
+    var alternateClusterSecretFile = ""
     public internal(set) var isProtected = false
     public internal(set) var allowsFlush = false
     public internal(set) var isRecoveringACL = false

@@ -21,11 +21,12 @@ extension Setting {
             """),
         Setting(
             .security, "cluster-secret", \.clusterSecret, SharedKey(), default: "",
-            agreement: .same,
+            isChangeable: true, agreement: .same,
             "shared secret with which nodes authenticate each other",
             """
             Each side of a peer connection proves that it knows the secret, which is never sent.
-            Without one, any program that reaches 'peer-listen' can read and write all data.
+            Without one, any program that reaches 'peer-listen' can read and write all data. To
+            change it without an outage, see 'cluster-secret-alternate'.
             """),
         Setting(
             .security, "cluster-secret-file", \.clusterSecretFile,
@@ -33,6 +34,22 @@ extension Setting {
             "file whose first line is the cluster secret",
             """
             An alternative to 'cluster-secret'; it works like 'password-file'.
+            """),
+        Setting(
+            .security, "cluster-secret-alternate", \.alternateClusterSecret, SharedKey(),
+            default: "", isChangeable: true,
+            "second cluster secret, accepted while the secret is rotated",
+            """
+            This node also connects to nodes whose 'cluster-secret' is this one. To rotate the
+            secret, finish each step on all nodes before the next: set the new secret here, swap
+            the two, and then empty this setting.
+            """),
+        Setting(
+            .security, "cluster-secret-alternate-file", \.alternateClusterSecretFile,
+            BoundedText(range: 0...4000, placeholder: "FILE"), default: "",
+            "file whose first line is the alternate cluster secret",
+            """
+            An alternative to 'cluster-secret-alternate'; it works like 'password-file'.
             """),
         Setting(
             .security, "protected-mode", \.isProtected, Flag(), default: "yes",

@@ -57,7 +57,8 @@ struct AdminClient {
                 throw .failed(
                     "a password is needed: use --password-file FILE, or set MARTLET_PASSWORD")
             }
-            let hint = Secrets.hiddenCharacter(in: password).map { ": the password \($0)" } ?? ""
+            let oddity = password.isEmpty ? "is empty" : Secrets.hiddenCharacter(in: password)
+            let hint = oddity.map { ": the password \($0)" } ?? ""
             throw .failed((user == nil ? "" : "the user name or ") + "the password is wrong" + hint)
         case 414:
             throw .usage("the key or prefix is too long for the admin API")

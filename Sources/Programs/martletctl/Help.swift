@@ -23,6 +23,8 @@ enum Help {
                                           the default user.
               --json                      Print the node's response as JSON.
               --watch                     Repeat every two seconds until interrupted.
+              --yes                       Make a change that loses data or redundancy without asking.
+                                          Without a terminal it is made anyway, with a warning.
               --password-file FILE        Read the password from FILE's first line. Without this
                                           option: MARTLET_PASSWORD or MARTLET_PASSWORD_FILE.
             \(ToolTLSOptions.help(column: 30))

@@ -11,6 +11,7 @@ struct Options {
     private(set) var wantsHelp = false
     private(set) var wantsVersion = false
     private(set) var wantsWatch = false
+    private(set) var isConfirmed = false
     private(set) var passwordFile: String?
     private(set) var tls = ToolTLSOptions()
     /// The command and its arguments. Options of a command itself stay among them.
@@ -37,6 +38,9 @@ struct Options {
             case "--help", "-h": wantsHelp = true
             case "--version": wantsVersion = true
             case "--watch": wantsWatch = true
+            case "--yes":
+                guard argument == name else { throw .usage("'--yes' takes no value") }
+                isConfirmed = true
             case "--admin":
                 let text = try Self.value(of: argument, arguments, &index)
                 guard let address = SocketAddress(text), address.port > 0, !address.host.isEmpty

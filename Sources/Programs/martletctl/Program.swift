@@ -18,11 +18,13 @@ enum Program {
 
     /// - Parameter password: `MARTLET_PASSWORD`, when it is set.
     /// - Parameter passwordFile: `MARTLET_PASSWORD_FILE`, when it is set.
+    /// - Parameter ask: shows a question and returns the answer; nil without a terminal.
     static func run(
-        _ arguments: [String], password: String?, passwordFile: String? = nil
+        _ arguments: [String], password: String?, passwordFile: String? = nil,
+        ask: ((String) -> String?)? = nil
     ) -> Outcome {
         do throws(Failure) {
-            return try perform(arguments, password: password, passwordFile: passwordFile)
+            return try perform(arguments, password: password, passwordFile: passwordFile, ask: ask)
         } catch {
             // It may have words of the server's, and of others behind that.
             let shown: Failure =
@@ -37,7 +39,8 @@ enum Program {
     }
 
     private static func perform(
-        _ arguments: [String], password: String?, passwordFile: String?
+        _ arguments: [String], password: String?, passwordFile: String?,
+        ask: ((String) -> String?)?
     ) throws(Failure) -> Outcome {
         // This is what bytes have become that are no text: another key, or password, is meant.
         for text in arguments + [password ?? ""] where text.unicodeScalars.contains("\u{FFFD}") {
@@ -75,11 +78,15 @@ enum Program {
             try tls.complete(from: ProgramEnvironment.all)
             client.tls = try tls.makeClient()
         }
+        var warnings = ""
+        var confirmation = Confirmation.unattended { warnings += "martletctl: warning: \($0)\n" }
+        if let ask { confirmation = .terminal(ask: ask) }
         let invocation = CommandInvocation(
-            command: command, words: words, client: client, wantsJSON: options.wantsJSON)
+            command: command, words: words, client: client, wantsJSON: options.wantsJSON,
+            confirmation: options.isConfirmed ? .given : confirmation)
         let output = try command.run(invocation)
         return Outcome(
-            status: .done, output: output,
+            status: .done, output: output, complaint: warnings,
             isWatched: options.wantsWatch && !command.isLast(output))
     }
 }

@@ -18,7 +18,8 @@ struct Subcommand: Sendable {
 
     /// In the order of the help.
     static let all: [Subcommand] = [
-        status, ring, hints, repair, explain, keys, keyspace, indexes, plan, commit, pause, resume,
+        status, events, ring, hints, repair, explain, keys, keyspace, indexes, plan, commit, pause,
+        resume,
         abort,
         transfers, leave, weigh, zone, replace, partitions, replicas, forget, remove, recover,
         region,
@@ -35,7 +36,9 @@ struct Subcommand: Sendable {
         case "keys": words.first == "hot" || words.first == "jobs"
         case "region": words.first == "list"
         case "upgrade": words.first == "status"
-        case "status", "ring", "hints", "explain", "plan", "transfers", "metrics", "indexes": true
+        case "status", "events", "ring", "hints", "explain", "plan", "transfers", "metrics",
+            "indexes":
+            true
         default: false
         }
     }
@@ -49,6 +52,7 @@ struct CommandInvocation {
     let words: [String]
     let client: AdminClient
     let wantsJSON: Bool
+    var confirmation = Confirmation.given
 
     /// The arguments, when there are as many as the command takes.
     func words(_ count: ClosedRange<Int>) throws(Failure) -> [String] {

@@ -12,25 +12,10 @@ import Testing
 @Suite struct TransferTests {
     private let sink = MemorySink()
 
-    private func description(_ index: Int) -> MemberDescription {
-        func address(_ port: Int) -> String { "127.0.0.1:\(7000 + 10 * index + port)" }
-        return MemberDescription(
-            id: UniqueID(high: 0xA, low: UInt64(index)),
-            addresses: MemberAddresses(peer: address(0), client: address(1), admin: address(2)),
-            zone: "", weight: MemberDescription.weightDefault)
-    }
-
     /// Three members hold everything, and a fourth has just joined.
     private func growing() throws -> Topology {
-        var topology = Topology.founded(
-            by: description(1), clusterID: UniqueID(high: 1, low: 2), n: 3, partitions: 64)
-        for index in 2...3 {
-            topology = try topology.applying(.join(description(index)), clusterIsEmpty: true)
-        }
-        return try topology.applying(.join(description(4)), clusterIsEmpty: false)
+        try Topology.of(3).planning(.join(Topology.description(4)))
     }
-
-    private func node(_ number: Int) -> NodeNumber { NodeNumber(rawValue: UInt16(number)) }
 
     // MARK: Reports
 
@@ -78,7 +63,8 @@ import Testing
     }
 
     @Test func `who leaves has all to give up`() throws {
-        let topology = try growing().applying(.leave(description(2).id), clusterIsEmpty: false)
+        let topology = try growing().applying(
+            .leave(Topology.description(2).id), clusterIsEmpty: false)
         let report = TransferReport(topology, at: node(1), reachable: [])
         #expect(report.nodes.map(\.isLeaving) == [false, true, false, false])
         #expect(report.nodes[1].vnodesWanted == 0)
@@ -114,7 +100,25 @@ import Testing
         #expect(reasons(paused) == [.paused, .noLeader, .memberDown])
         let remedies = WaitReport.all(in: paused, known).map(\.remedy)
         #expect(remedies[0].contains("'martletctl resume'"))
-        #expect(remedies[2].contains("'martletctl forget 2'"))
+        #expect(remedies[2].contains("'martletctl forget --plan 2'"))
+    }
+
+    @Test func `a decommission says that it waits for the voters`() throws {
+        var topology = try Topology.of(3).planning(.leave(Topology.description(3).id))
+        var known = WaitReport.Circumstances()
+        known.voters = [1, 2, 3].map(node)
+        #expect(WaitReport.all(in: topology, known) == [])
+        let done = MoveProgress(settledEpoch: .max, verified: Array(topology.partitioning.all))
+        while let next = topology.movingOn({ _ in done }), next.member(node(3)) != nil {
+            topology = next
+        }
+        #expect(WaitReport.all(in: topology, known).map(\.reason) == [.voters])
+        known.unverified = [node(2)]
+        #expect(WaitReport.all(in: topology, known).last?.remedy.contains("/ready") == true)
+        known.down = [node(2)]
+        let wait = try #require(WaitReport.all(in: topology, known).last)
+        #expect(wait.message.hasSuffix("the 2 that remain have no majority without node 2"))
+        #expect(wait.remedy.hasPrefix("start it"))
     }
 
     // MARK: Requests
@@ -125,6 +129,12 @@ import Testing
             ("node=3&zone=b", .rezone("3", zone: "b")), ("replicas=2", .replicate(n: 2)),
             ("partitions=512", .split(partitions: 512)), ("weight=9", nil), ("node=3", nil),
             ("replicas=two", nil), ("replicas=2&leave=3", nil),
+            ("replace=3&by=4", .replace("3", by: "4")), ("replace=3", nil), ("by=4", nil),
+            ("unset_keyspace=a", .keyspace(.unsetKeyspace(prefix: [0x61]))), ("keyspace=a", nil),
+            (
+                "keyspace=a&values=%7B%22n%22:1%7D",
+                .keyspace(.setKeyspace(prefix: [0x61], Quorums(), n: .number(1)))
+            ),
         ] as [(String, DryRun?)])
     func `a dry run names exactly one change`(query: String, expected: DryRun?) throws {
         let (status, answer) = try ask("GET", "/v1/plan?" + query)

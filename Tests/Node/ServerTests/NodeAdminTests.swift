@@ -192,8 +192,8 @@ extension ProcessTests {
             #expect(try port.readiness == (200, "ready"))
             #expect(try port.set("w", "3") == 200)
             let text =
-                "2 of 3 members can be reached, requests need 3; waiting for node 3: start it, or "
-                + "run 'martletctl forget 3' if it is permanently lost"
+                "2 of 3 members can be reached, requests need 3; waiting for node 3: start it; if it "
+                + "is permanently lost, 'martletctl forget --plan 3' shows what removing it would lose"
             #expect(try port.readiness == (503, text))
             #expect(try port.get("/v1/status")["node"]?["unreadiness"]?.string == text)
             #expect(try port.metric("martlet_ready") == 0)

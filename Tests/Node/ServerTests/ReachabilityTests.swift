@@ -89,6 +89,19 @@ import Testing
         }
     }
 
+    @Test func `a clock that is not yet compared is not blamed for missing members`() throws {
+        let topology = try topology(members: 3)
+        let reachability = Reachability(shards: 1, topology: topology)
+        reachability.judgeClock(.unknown)
+        _ = reachability.note(0, .init(heardNs: 0, connected: []), topology)
+        #expect(reachability.current.clockDefect == nil)
+        #expect(text(reachability) == "1 of 3 members can be reached, requests need 2")
+        _ = reachability.note(0, .init(heardNs: 0, connected: [node(2)]), topology)
+        #expect(text(reachability)?.hasSuffix("to confirm the cluster clock") == true)
+        reachability.judgeClock(.ahead(70_000))
+        #expect(reachability.current.clockDefect?.contains("70 s ahead") == true)
+    }
+
     @Test func `enough members must be reachable from all shards`() throws {
         let topology = try topology(members: 3)
         let reachability = Reachability(shards: 2, topology: topology)
@@ -126,6 +139,11 @@ import Testing
         #expect(reachability.note(1, linked, topology).found == [])
         #expect(reachability.note(0, .init(heardNs: 0, connected: []), topology).lost == [node(2)])
         #expect(reachability.note(1, .init(heardNs: 0, connected: []), topology).lost == [])
+        let absentees = reachability.current.absentees(besides: node(1), nowNs: 6_000_000_000)
+        #expect(absentees.map(\.seconds) == [6, nil])
+        let all = Reachability.Loop(heardNs: 0, connected: [node(2), node(3)])
+        _ = reachability.note(0, all, topology)
+        #expect(reachability.note(1, all, topology).returned == [node(2)])
     }
 
     @Test func `an earlier topology does not replace a later one`() throws {

@@ -76,16 +76,15 @@ import Testing
                 "\nEvery member sees every other.\n"))
     }
 
-    @Test func `who decides about members, and a disk that fills up, are shown`() {
+    @Test func `who decides about members is shown`() {
         let reply =
-            #"{"node":{"ready":true,"number":1,"version":"1","disk_state":"low"},"members":[],"#
+            #"{"node":{"ready":true,"number":1,"version":"1"},"members":[],"#
             + #""cluster":{"id":"0c","epoch":1},"consensus":{"term":7,"leader":2,"#
             + #""voters":[1,2],"learners":[3],"voters_heard":2}}"#
         let output = run("status", replies: FakeNode.reply(reply)).outcome.output
         #expect(
             output.contains(
                 "Raft voters: nodes 1, 2 (term 7, leader: node 2); node 3 not voting\n"))
-        #expect(output.contains("The disk is nearly full: new values are refused.\n"))
     }
 
     @Test func `that some keys have quorums of their own is said`() {
@@ -100,15 +99,23 @@ import Testing
         #expect(line(2)?.hasSuffix("w = 2, overridden in 2 keyspaces") == true)
     }
 
-    @Test func `shards that refuse commands, and members that lag, are shown`() {
-        let reply =
-            #"{"node":{"ready":true,"number":1,"version":"1"},"members":[],"#
-            + #""cluster":{"id":"0c","epoch":1},"load":{"shards":[{"behind":true},"#
-            + #"{"behind":false}],"peers":[{"node":2,"lagging":false},{"node":3,"lagging":true}]}}"#
-        let output = run("status", replies: FakeNode.reply(reply)).outcome.output
-        #expect(output.contains("Overloaded: new commands are refused on 1 of 2 shards.\n"))
-        #expect(output.contains("Node 3 is not responding to requests in time.\n"))
-        #expect(!output.contains("Node 2 is not responding"))
+    @Test func `problems come with their remedies, and events with their ages`() {
+        let reply = FakeNode.reply(
+            """
+            {"node":{"ready":true,"number":1,"now_ms":70000},"members":[],"cluster":{"id":"0c"},\
+            "problems":[{"severity":"critical","message":"a\\u001b","remedy":"b"},\
+            {"severity":"notice","message":"c","remedy":"d"}],\
+            "events":[{"message":"e","at_ms":5000}]}
+            """)
+        let output = run("status", replies: reply).outcome.output
+        let events = "      ago  event\n1 min 5 s  e\n"
+        #expect(output.contains("Node 1 is up, but the cluster has critical problems;"))
+        #expect(
+            output.contains(
+                "\n\nCritical: a\\u{1b}.\n  What to do: b.\nNote: c.\n  What to do: d.\n\n" + events
+            ))
+        #expect(run("events", replies: reply).outcome.output == events)
+        #expect(run("events", replies: FakeNode.reply(Self.status)).outcome.status == .failed)
     }
 
     @Test func `a node that does not serve yet says why`() {

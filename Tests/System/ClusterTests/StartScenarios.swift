@@ -236,7 +236,9 @@ extension ClusterScenarios.StartScenarios {
         #expect(second.log.contains("'partitions' is 128 here, but the cluster has 64"))
         #expect(try second.info("r") == "3")
         #expect(try first.call("CONFIG", "SET", "r", "QUORUM") == .ok)
-        #expect(try !first.martletctl("status").output.contains("Note:"))
+        let status = try first.martletctl("status").output
+        #expect(!status.contains("Note: r + w"))
+        #expect(status.contains("Note: 'n' is 3 here, but the cluster has 5"))
     }
 
     @Test func `nobody else can read what a node has written`() throws {

@@ -66,7 +66,7 @@ def at_rest(cluster: Cluster, browser: Browser) -> None:
     browser.expect("h1", "^All 3 nodes are up$")
     browser.expect("#freshness", "^Live$")
     # The disk that this test runs on may really be almost full.
-    browser.expect("#warnings li:not([data-kind=disk]), #plan", "^$")
+    browser.expect("#warnings li:not([data-kind=disk_filling]), #plan", "^$")
     build = cluster.members[0].get("/v1/status")["node"]
     for number in (1, 2, 3):
         browser.expect(
@@ -132,7 +132,7 @@ def rates_and_percentiles(_: Cluster, browser: Browser) -> None:
 
 def explain(cluster: Cluster, browser: Browser) -> None:
     key = HOSTILE + " +%41#é"
-    cluster.members[0].fetch("PUT", "/v1/keyspaces?prefix=%3Cimg%20", {"w": 3})
+    cluster.members[0].fetch("PUT", "/v1/keyspaces?prefix=%3Cimg%20", {"w": 2})
     write(cluster.members[0], "SET", key, "12345")
     browser.explain(key)
     browser.expect(
@@ -182,7 +182,14 @@ def narrow_window(_: Cluster, browser: Browser) -> None:
 def rare_warnings(_: Cluster, browser: Browser) -> None:
     browser.evaluate(f"const hostile = {json.dumps(HOSTILE)};" + """
       window.rewrite = (path, body) => {
-        if (path === "/v1/status") body.members[0].client_address = hostile;
+        if (path === "/v1/status") {
+          body.members[0].client_address = hostile;
+          body.problems = [
+            { kind: "disk", severity: "critical", nodes: [3], message: hostile, remedy: "free it" },
+            { kind: "repair", severity: "warning", nodes: [2], message: "late", remedy: hostile },
+          ];
+          body.events = [{ message: hostile, at_ms: 0 }];
+        }
         if (path === "/v1/transfers") {
           body.plan = {
             number: 9, state: "running", changes: [hostile], moves: 40, moves_left: 10,
@@ -190,18 +197,11 @@ def rare_warnings(_: Cluster, browser: Browser) -> None:
           };
           body.waits = [{ blocking: false, message: "the rate is limited", remedy: hostile }];
         }
-        if (path !== "/v1/statistics") return;
-        const [first, second, third] = body.nodes.map(node => node.statistics ?? { disk: {} });
-        Object.assign(first, { warnings: [hostile], commit: hostile });
-        second.unreadiness = hostile;
-        second.repair = { age_seconds: 1e5, period_seconds: 300 };
-        third.disk.state = "low";
       };""")
     hostile = re.escape(HOSTILE)
-    browser.expect(
-        "#warnings",
-        f"^Node 2 is not ready {hostile}.*disk is nearly full on node 3.*overdue on node 2"
-        f".*different builds.*{hostile}.*settings on node 1 {hostile}")
+    browser.expect("#warnings", rf"^{hostile} Free it\. Late {hostile}")
+    browser.expect("#repair .toned.warning", r"^\d")
+    browser.expect("#events", f"{hostile} .*19(69|70)")
     browser.expect(
         "#plan",
         f"^Plan 9 Running {hostile} 75% Time left about 2 min 10 s Replicas moved 30 of 40 "
@@ -219,7 +219,7 @@ def join_with_a_node_down(cluster: Cluster, browser: Browser) -> None:
 
     third.kill()
     browser.expect("h1", "^3 of 4 nodes are up$")
-    browser.expect("#warnings li:first-child", "^Node 3 is down")
+    browser.expect("#warnings li:first-child", "^Node 3 is down .*forget --plan 3")
     browser.expect(row(3), "Down seen .* ago.*B free")
     browser.expect("#coverage", "No current data from node 3")
     expect(
@@ -247,6 +247,7 @@ def join_with_a_node_down(cluster: Cluster, browser: Browser) -> None:
     browser.expect("h1", "^All 4 nodes are up$")
     browser.expect("#hints", "Hints 0 pending")
     browser.expect("#warnings li[data-kind=down], #plan", "^$")
+    browser.expect("#events", "Node 3 is back")
 
 
 def outage(cluster: Cluster, browser: Browser) -> None:

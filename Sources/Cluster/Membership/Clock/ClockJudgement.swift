@@ -20,11 +20,14 @@ public enum ClockJudgement: Sendable, Equatable {
         }
     }
 
-    /// What is wrong, for people; nil when nothing is.
+    /// Whether the wall clock is known to be off. It is not while nodes are still starting.
+    public var isWrong: Bool { self != .sound && self != .unknown }
+
+    /// Why the node cannot go by its clock, for people; nil when it can.
     public var defect: String? {
         switch self {
         case .sound: nil
-        case .unknown: "this node has not yet compared its clock with the other members"
+        case .unknown: "this node is waiting for the other members to confirm the cluster clock"
         case .ahead(let ms): "this node's clock is \(Self.span(ms)) ahead of the cluster's"
         case .behind(let ms): "this node's clock is \(Self.span(ms)) behind the cluster's"
         }

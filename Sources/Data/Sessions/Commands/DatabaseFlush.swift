@@ -38,7 +38,7 @@ final class DatabaseFlush {
     }
 
     func readPage() {
-        guard !session.state.isGone else { return }
+        guard !session.state.isGone else { return record(isComplete: false) }
         session.desk.keyReader.read(scan, within: nil, consistency) { [self] answer in
             guard case .page(let page) = answer else { return fail(answer.reply) }
             hasBegunDeleting = hasBegunDeleting || !page.keys.isEmpty
@@ -71,6 +71,12 @@ final class DatabaseFlush {
     }
 
     private func finish(_ reply: Reply) {
+        record(isComplete: reply == .ok)
         if !session.state.isGone { session.complete(sequence, reply) }
+    }
+
+    private func record(isComplete: Bool) {
+        guard hasBegunDeleting else { return }
+        session.record(.flushed(database: scan.database.index, isComplete: isComplete))
     }
 }

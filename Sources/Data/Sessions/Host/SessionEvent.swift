@@ -23,6 +23,9 @@ public enum SessionEvent {
     case orphanFailed(error: String)
     case scriptLogged(ScriptStep.LogLevel, String)
 
+    /// `FLUSHDB` has ended, and has deleted all keys or some.
+    case flushed(database: Int, isComplete: Bool)
+
     /// The arguments may contain secrets.
     case administered(CommandID, arguments: [[UInt8]])
     case administrationFailed(CommandID, code: String)

@@ -9,7 +9,7 @@ public enum ErrorCodes {
 
     /// Failures of the cluster. The server never gives them the outcome `done`, and a script that
     /// uses one of these codes always does.
-    private static let failures: Set = [
+    public static let failures: Set = [
         "CLOCK", "CLUSTERDOWN", "DISKFULL", "NOQUORUM", "OVERLOADED", "TRYAGAIN",
     ]
     /// The values of the metric's label.

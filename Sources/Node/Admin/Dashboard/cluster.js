@@ -5,8 +5,6 @@ import { get } from "./api.js";
 const coloursCount = 10;
 /** A reachable node's statistics are used this long, so that one late response hides nothing. */
 const statisticsAgeMsMax = 10_000;
-const certificatesPeriodMs = 60_000;
-const certificatesPath = "v1/metrics?pattern=martlet_tls_certificate_expiry_timestamp_seconds";
 
 export const sum = (items, value) => items.reduce((total, item) => total + value(item), 0);
 
@@ -17,11 +15,9 @@ export const largest = (items, value) =>
 /** `previous` is the last model, if any. What changes rarely is taken from it. */
 export async function readCluster(previous) {
   const paths = previous?.paths ?? (await get("v1")).paths;
-  const hasCertificates = Date.now() < previous?.certificates.readMs + certificatesPeriodMs;
-  const [status, statistics, transfers, upgrade, certificates] = await Promise.all([
+  const [status, statistics, transfers, upgrade] = await Promise.all([
     get("v1/status"), get("v1/statistics"), get("v1/transfers"),
     paths.includes("/v1/upgrade") ? get("v1/upgrade") : null,
-    hasCertificates ? previous.certificates : readCertificates(),
   ]);
   const earlier = previous?.status.cluster.id === status.cluster.id ? previous : undefined;
   const ring = earlier?.ring.epoch === status.cluster.epoch ? earlier.ring : await get("v1/ring");
@@ -42,19 +38,14 @@ export async function readCluster(previous) {
       colour: colours.get(member.number),
       isLeader: member.number === status.consensus.leader,
       state: stateOf(member, current),
+      diskLevel: hasProblem(status, "disk", member.number) ? "critical"
+        : hasProblem(status, "disk_filling", member.number) ? "warning" : undefined,
     };
   });
   return {
-    paths, readMs, status, transfers, upgrade, certificates, ring, nodes,
+    paths, readMs, status, transfers, upgrade, ring, nodes,
     reporting: nodes.filter(node => node.statistics),
   };
-}
-
-async function readCertificates() {
-  const { metrics } = await get(certificatesPath);
-  const list = (metrics[0]?.samples ?? []).map(({ labels, value }) =>
-    ({ name: labels.certificate, expiresMs: 1000 * value }));
-  return { readMs: Date.now(), list };
 }
 
 /** A node keeps the colour of its number, unless an older member has that colour already. */
@@ -93,11 +84,6 @@ function stateOf(member, statistics) {
 /** The used part of a disk, from 0 to 1; undefined if its size is unknown. */
 export const diskUsage = disk => (disk.size_bytes ? 1 - disk.free_bytes / disk.size_bytes : undefined);
 
-export function diskLevel(disk) {
-  if (disk.state !== "ample") return "critical";
-  return diskUsage(disk) >= 0.9 ? "warning" : undefined;
-}
-
-/** One slow comparison is normal. An hour and a day are also the limits of the alert rules. */
-export const isRepairOverdue = repair => repair.age_seconds > Math.max(3600, 3 * repair.period_seconds);
-export const isPurgeOverdue = tombstones => tombstones.age_seconds > 86400;
+/** Whether the cluster has a problem of this kind; with `node`, one that concerns that member. */
+export const hasProblem = ({ problems }, kind, node) =>
+  problems.some(each => each.kind === kind && (node === undefined || each.nodes.includes(node)));

@@ -112,11 +112,6 @@ export class History {
     return nowMs - (this.#samples[0]?.ms ?? nowMs);
   }
 
-  /** The cluster's average traffic from `fromMs` on. */
-  since(fromMs) {
-    return average(this.#samples.filter(({ ms }) => ms >= fromMs));
-  }
-
   /** A node's traffic in the latest sample; undefined if it has none. */
   latest(node) {
     return this.#samples.at(-1)?.byNode.get(node);

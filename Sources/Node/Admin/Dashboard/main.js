@@ -5,6 +5,7 @@ import { showBounds } from "./bounds.js";
 import { showIndexes } from "./indexes.js";
 import { readCluster } from "./cluster.js";
 import { byId } from "./dom.js";
+import { showEvents } from "./events.js";
 import { startExplain } from "./explain.js";
 import { History } from "./history.js";
 import { followHotKeys, startUsage } from "./keys.js";
@@ -16,7 +17,6 @@ import { Ring } from "./ring.js";
 import { showFreshness, showOutage, showSummary } from "./summary.js";
 import { startTheme } from "./theme.js";
 import { TrafficSection } from "./traffic.js";
-import { findWarnings } from "./warnings.js";
 
 const periodMs = 2000;
 /** While a request hangs, the data counts as stale from this age on. */
@@ -30,13 +30,14 @@ let hasFailed = false;
 
 function show() {
   byId("content").hidden = false;
-  showSummary(cluster, findWarnings(cluster, history));
+  showSummary(cluster);
   showPlan(cluster);
   ring.show(cluster);
   showNodes(cluster, history);
   showRegions(cluster.status);
   traffic.show(cluster);
   showMaintenance(cluster);
+  showEvents(cluster.status);
   showBounds(cluster.status);
   showIndexes(cluster.status);
 }

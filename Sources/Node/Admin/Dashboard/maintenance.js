@@ -1,21 +1,21 @@
 // Hints, repair age, tombstones and backups, over all nodes that report.
 
-import { isPurgeOverdue, isRepairOverdue, largest, sum } from "./cluster.js";
+import { hasProblem, largest, sum } from "./cluster.js";
 import { byId, html, render } from "./dom.js";
 import * as format from "./format.js";
 import { detail, figure, pairs } from "./widgets.js";
 
-export function showMaintenance({ reporting }) {
+export function showMaintenance({ reporting, status }) {
+  const tone = kind => (hasProblem(status, kind) ? "warning" : undefined);
   const parts = name => reporting.map(node => ({ number: node.number, ...node.statistics[name] }));
   render(byId("maintenance"),
-    hints(parts("hints")), repair(parts("repair")), tombstones(parts("tombstones")),
-    backups(parts("backups")));
+    hints(parts("hints")), repair(parts("repair"), tone("repair")),
+    tombstones(parts("tombstones"), tone("tombstones")), backups(parts("backups"), tone("backup")));
 }
 
-function backups(parts) {
+function backups(parts, tone) {
   const ages = parts.map(part => part.age_seconds).filter(Number.isFinite);
   const period = Math.max(0, ...parts.map(part => part.period_seconds ?? 0));
-  const tone = period > 0 && Math.min(...ages) > 2 * period ? "warning" : undefined;
   return html("div", { id: "backups" },
     html("h3", {}, "Last backup"),
     ages.length > 0
@@ -40,13 +40,12 @@ function hints(parts) {
       ["Oldest", format.duration(largest(parts, part => part.oldest_seconds)?.oldest_seconds)]));
 }
 
-function repair(parts) {
+function repair(parts, tone) {
   const oldest = largest(parts, part => part.age_seconds);
   return html("div", { id: "repair" },
     html("h3", {}, "Repair age"),
     oldest
-      ? figure(format.duration(oldest.age_seconds), `on node ${oldest.number}`,
-        isRepairOverdue(oldest) ? "warning" : undefined)
+      ? figure(format.duration(oldest.age_seconds), `on node ${oldest.number}`, tone)
       : figure(format.none, "no replicas to compare"),
     detail("Longest time since two replicas were found equal."),
     pairs(
@@ -54,13 +53,13 @@ function repair(parts) {
       ["Keys repaired", format.count(sum(parts, part => part.keys_repaired))]));
 }
 
-function tombstones(parts) {
+function tombstones(parts, tone) {
   const count = sum(parts, part => part.count);
   const blockers = parts.flatMap(part => part.waits_for);
   const oldest = largest(parts, part => part.age_seconds);
   return html("div", { id: "tombstones" },
     html("h3", {}, "Tombstones"),
-    figure(format.count(count), "on all replicas", parts.some(isPurgeOverdue) ? "warning" : undefined),
+    figure(format.count(count), "on all replicas", tone),
     detail("Deleted and expired keys that are not purged yet."),
     pairs(
       ["Oldest", count > 0 ? format.duration(oldest.age_seconds) : format.none],

@@ -1,6 +1,6 @@
 // The table of nodes.
 
-import { diskLevel, diskUsage } from "./cluster.js";
+import { diskUsage } from "./cluster.js";
 import { byId, html, render } from "./dom.js";
 import * as format from "./format.js";
 import { badge, bar, clipped, detail, swatch } from "./widgets.js";
@@ -68,14 +68,14 @@ function data({ lastKnown }) {
   return [format.bytes(lastKnown.disk.data_bytes), detail(`≈ ${format.short(lastKnown.keys)} keys`)];
 }
 
-function disk({ number, lastKnown }) {
+function disk({ number, lastKnown, diskLevel }) {
   if (!lastKnown) return format.none;
   const usage = diskUsage(lastKnown.disk);
   const free = `${format.bytes(lastKnown.disk.free_bytes)} free`;
   if (usage === undefined) return free;
   return [
     html("div", { class: "gauge" },
-      bar(usage, `Used disk space of node ${number}`, diskLevel(lastKnown.disk)), format.percent(usage)),
+      bar(usage, `Used disk space of node ${number}`, diskLevel), format.percent(usage)),
     detail(free),
   ];
 }

@@ -19,7 +19,7 @@ function missingNodes({ transfers, nodes }) {
 const describe = ({ message, remedy }) => [message, remedy].filter(Boolean).map(format.sentence).join(" ");
 
 /** What keeps the plan from going on, as sentences; empty if nothing does. */
-export function obstacles(cluster) {
+function obstacles(cluster) {
   const { waits, plan } = cluster.transfers;
   const blocking = (waits ?? []).filter(wait => wait.blocking);
   if (blocking.length > 0) return blocking.map(describe);

@@ -1,42 +1,41 @@
-// The top of the page: the headline, the cluster's parameters, the warnings, and whether the data
+// The top of the page: the headline, the cluster's parameters, the problems, and whether the data
 // is current.
 
-import { states } from "./cluster.js";
+import { hasProblem, states } from "./cluster.js";
 import { byId, html, render } from "./dom.js";
 import * as format from "./format.js";
-import { callout, icon, pairs } from "./widgets.js";
+import { callout, icon, pairs, userText } from "./widgets.js";
 
-export function showSummary(cluster, warnings) {
-  const { cluster: facts, node } = cluster.status;
-  const serious = warnings.filter(({ level }) => level !== "notice");
-  const level = serious[0]?.level ?? (isRebalancing(cluster) ? "notice" : "good");
-  showHeadline(level, headline(cluster, warnings),
-    serious.length > 0 ? `(${serious.length}) ` : "");
+export function showSummary(cluster) {
+  const { cluster: facts, node, problems } = cluster.status;
+  const serious = problems.filter(({ severity }) => severity !== "notice");
+  const level = serious[0]?.severity ?? (isRebalancing(cluster) ? "notice" : "good");
+  showHeadline(level, headline(cluster), serious.length > 0 ? `(${serious.length}) ` : "");
   render(byId("viewpoint"), `Cluster ${facts.id.slice(0, 8)}, as seen from node ${node.number}`);
   render(byId("facts"), pairs(
     ["Replication factor", facts.n], ["Quorums", `r ${facts.r}, w ${facts.w_each ? "EACH" : facts.w}`],
     ["Keyspaces", facts.keyspaces], ["Topology epoch", facts.epoch],
     cluster.upgrade && ["Feature level", cluster.upgrade.level]));
   render(byId("outage"));
-  // The plan's own section follows the list directly and says what it waits for.
-  const listed = warnings.filter(({ kind }) => kind !== "plan");
-  byId("warnings").hidden = listed.length === 0;
-  render(byId("warnings"), html("ul", { class: "alerts" }, listed.map(each =>
-    html("li", { "data-kind": each.kind }, callout(each.level, each.title, each.text)))));
+  byId("warnings").hidden = problems.length === 0;
+  render(byId("warnings"), html("ul", { class: "alerts" }, problems.map(({ kind, severity, message, remedy }) =>
+    html("li", { "data-kind": kind },
+      callout(severity, userText(format.capitalised(message)), userText(format.sentence(remedy)))))));
 }
 
 const isRebalancing = ({ transfers }) => transfers.plan !== null || transfers.moving;
 
-function headline(cluster, warnings) {
-  const { nodes } = cluster;
+function headline(cluster) {
+  const { nodes, status } = cluster;
   const inState = state => nodes.filter(node => node.state === state).map(node => node.number);
   const [joining, leaving] = [states.joining, states.leaving].map(inState);
   const expected = nodes.length - inState(states.lost).length;
   const up = nodes.filter(node => node.state.isUp).length;
-  if (warnings.some(({ kind }) => kind === "unavailable")) return "Some keys lack a quorum";
+  if (hasProblem(status, "unavailable")) return "Some keys lack a quorum";
   if (up < expected) return `${up} of ${format.plural(expected, "node")} ${up === 1 ? "is" : "are"} up`;
-  const stall = warnings.find(({ kind }) => kind === "plan");
-  if (stall) return stall.title;
+  if (hasProblem(status, "plan")) {
+    return status.cluster.plan === "paused" ? "Rebalancing is paused" : "Rebalancing is waiting";
+  }
   if (joining.length > 0) return `${format.nodesAre(joining)} joining`;
   if (leaving.length > 0) return `${format.nodesAre(leaving)} leaving`;
   if (cluster.transfers.plan?.state === "staged") return "A plan is staged";

@@ -1,4 +1,5 @@
 internal import MartletAccessControl
+internal import MartletAdmin
 internal import MartletCommands
 internal import MartletLogging
 internal import MartletScriptInterface
@@ -61,6 +62,12 @@ extension SessionEvent {
             log.log(
                 level == .notice ? .info : .debug, "a script logged a message",
                 ["text": .text(text)])
+        case .flushed(let database, let isComplete):
+            let extent = isComplete ? "all" : "some"
+            node.events.record(
+                .flush,
+                "FLUSHDB at node \(node.events.node) deleted \(extent) keys of database \(database)"
+            )
         case .administered(let id, let arguments):
             audit(
                 .command,

@@ -97,7 +97,7 @@ final class ClockShell {
 
     private func judged(_ judgement: ClockJudgement) {
         defer { wasKnown = judgement != .unknown }
-        services.reachability.judgeClock(judgement.defect)
+        services.reachability.judgeClock(judgement)
         services.tellShards(.clockJudged(judgement, isShared: clock.isShared))
         switch judgement {
         case .unknown: break

@@ -1,3 +1,4 @@
+internal import MartletAdmin
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
@@ -52,6 +53,7 @@ protocol ControlServices: AnyObject, Sendable {
     var directoryLevelAtStart: FeatureLevel { get }
     var addresses: PeerAddresses { get }
     var reachability: Reachability { get }
+    var events: EventLog { get }
     var founding: Founding { get }
     var clock: SharedClock { get }
     var workers: WorkerPool { get }

@@ -1,3 +1,4 @@
+internal import MartletAdmin
 internal import MartletBuild
 internal import MartletConsensus
 internal import MartletControlPlane
@@ -432,6 +433,7 @@ final class ControlShell {
         }
         clock.prepare(for: topology)
         logChanges(to: topology)
+        services.events.record(from: host.topology, to: topology)
         services.log.info(
             "topology adopted",
             [

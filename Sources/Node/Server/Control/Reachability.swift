@@ -1,3 +1,4 @@
+internal import MartletAdmin
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
@@ -43,6 +44,7 @@ final class Reachability: Sendable {
         /// What members report as holding the plan back.
         var moveObstacles: [MoveObstacle] = []
         var hasLeader = true
+        var voters: [NodeNumber] = []
         var isStopping = false
         /// Whether clients are let in: the last step of a start.
         var takesClients = false
@@ -56,6 +58,12 @@ final class Reachability: Sendable {
 
         /// What is wrong with this node's clock.
         var clockDefect: String?
+        /// Whether it has yet to be compared with the other members', as after a start.
+        var awaitsClock = false
+        /// When each member that is missing was lost. Looked up and never iterated.
+        var lostNs: [NodeNumber: UInt64] = [:]
+        /// Why members that are running cannot be connected to. Looked up and never iterated.
+        var refusals: [NodeNumber: String] = [:]
         /// Nodes with another `consistency-mode`, former members included.
         var otherModes: Set<NodeNumber> = []
 
@@ -77,6 +85,8 @@ final class Reachability: Sendable {
     /// What has changed for operators.
     struct Change {
         var found: [NodeNumber] = []
+        /// Those of `found` that had been lost.
+        var returned: [NodeNumber] = []
         var lost: [NodeNumber] = []
     }
 
@@ -112,9 +122,12 @@ final class Reachability: Sendable {
             let reachable = state.reachable
             let before = state.announced
             state.announced = reachable
-            return Change(
+            var change = Change(
                 found: reachable.filter { !before.contains($0) },
                 lost: before.filter { !reachable.contains($0) })
+            change.returned = change.found.filter { state.lostNs.removeValue(forKey: $0) != nil }
+            for node in change.lost { state.lostNs[node] = report.heardNs }
+            return change
         }
     }
 
@@ -144,8 +157,14 @@ final class Reachability: Sendable {
         }
     }
 
-    func note(_ obstacles: [MoveObstacle], hasLeader: Bool) {
-        state.withLock { ($0.moveObstacles, $0.hasLeader) = (obstacles, hasLeader) }
+    func note(_ obstacles: [MoveObstacle], hasLeader: Bool, voters: [NodeNumber]) {
+        state.withLock {
+            ($0.moveObstacles, $0.hasLeader, $0.voters) = (obstacles, hasLeader, voters)
+        }
+    }
+
+    func note(_ node: NodeNumber, refusal: String?) {
+        state.withLock { $0.refusals[node] = refusal }
     }
 
     func note(_ node: NodeNumber, hasOtherMode: Bool) {
@@ -155,7 +174,12 @@ final class Reachability: Sendable {
         }
     }
 
-    func judgeClock(_ defect: String?) { state.withLock { $0.clockDefect = defect } }
+    func judgeClock(_ judgement: ClockJudgement) {
+        state.withLock { state in
+            state.clockDefect = judgement.isWrong ? judgement.defect : nil
+            state.awaitsClock = judgement == .unknown
+        }
+    }
 
     func beginTakingClients() { state.withLock { $0.takesClients = true } }
 
@@ -164,6 +188,18 @@ final class Reachability: Sendable {
 }
 
 extension Reachability.State {
+    /// The members that cannot be reached, without the lost ones.
+    func absentees(besides own: NodeNumber, nowNs: UInt64) -> [Absentee] {
+        let down = down(besides: own)
+        return topology.activeMembers.map(\.number).filter(down.contains).map { node in
+            var absentee = Absentee(node)
+            absentee.isDead = liveness(of: node) == .dead
+            absentee.seconds = lostNs[node].map { Int((nowNs - min(nowNs, $0)) / 1_000_000_000) }
+            absentee.refusal = refusals[node]
+            return absentee
+        }
+    }
+
     /// How many of so many replicas requests need, reads or writes.
     func quorumNeeded(_ configuration: Configuration, of replicas: Int) -> Int {
         var quorums = configuration.consistency(n: replicas)

@@ -66,7 +66,9 @@ struct WaitWatch {
         noteFullPeers(in: all.filter { $0.node != host.number }, services)
         noteCatchingUp(in: all, services)
         all.removeAll { $0.cause == .diskExhausted || $0.cause == .catchingUp }
-        services.reachability.note(all, hasLeader: plane.consensusStatus(now: now).leader != nil)
+        let consensus = plane.consensusStatus(now: now)
+        services.reachability.note(
+            all, hasLeader: consensus.leader != nil, voters: consensus.voters)
         let waits = services.reachability.current.waits(host.configuration, as: host.number)
         log(waits.filter(\.isBlocking), services.log, nowNs)
     }
@@ -137,7 +139,9 @@ extension Reachability.State {
         known.down = down(besides: own)
         let awaited = topology.awaitedMembers
         known.obstacles = moveObstacles.filter { !$0.impairsQuorums || awaited.contains($0.node) }
-        known.hasLeader = hasLeader
+        known.refusing = absentees(besides: own, nowNs: 0).filter { $0.refusal != nil }
+        (known.hasLeader, known.voters) = (hasLeader, voters)
+        known.unverified = moveObstacles.filter { $0.cause == .unverified }.map(\.node)
         known.isManual = configuration.rebalance == .manual
         known.quorums = configuration.quorums
         known.rates = (

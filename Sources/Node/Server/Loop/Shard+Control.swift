@@ -1,3 +1,4 @@
+internal import MartletAdmin
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
@@ -30,11 +31,13 @@ extension Shard: ControlHost {
                     "zone": .text(member.zone),
                 ])
         }
+        for node in change.returned { services.events.record(.back, "node \(node) is back") }
         // A node that has yet to name a master could not announce the next one.
         if !change.found.isEmpty { services.sentinel.update(clients, services) }
         // One that has left is no member to be missed.
         for node in change.lost {
             guard let member = topology.member(node) else { continue }
+            services.events.record(.down, "node \(node) went down or was cut off")
             services.log.warn(
                 "a member is unreachable",
                 ["node": .integer(Int(node.rawValue)), "address": .text(member.peerAddress)])

@@ -68,6 +68,7 @@ final class Shard {
 
     var loads = LoadTurns()
     var memoryOdds = MemoryOdds()
+    var recentFailures = RecentFailures()
     /// The SST files that streams are writing, by stream.
     var streamFiles: [UInt64: TableDraft] = [:]
 
@@ -752,6 +753,7 @@ final class Shard {
             clients, services, isFirstLoop: index == 0, isPaused: peers.isPaused)
         peers.secondPassed()
         hotKeys.secondPassed()
+        noteFailures()
         services.epochCeiling.note(reachedMs: dataPlane.epochReachedMs)
         noteDamagedRecords()
         verification.report(dataPlane.maintenanceStatus)

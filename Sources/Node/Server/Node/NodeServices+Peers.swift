@@ -129,6 +129,8 @@ extension NodeServices: PeerServices {
 
     func isAlive(_ node: NodeNumber) -> Bool { reachability.current.liveness(of: node) == .alive }
 
+    func note(_ node: NodeNumber, refusal: String?) { reachability.note(node, refusal: refusal) }
+
     func linkBroke(to node: NodeNumber) { mailboxes[0].send(.peerLinkClosed(node)) }
 
     func linkFellSilent(to node: NodeNumber) {

@@ -1,3 +1,4 @@
+internal import MartletAdmin
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletLogging
@@ -60,6 +61,7 @@ final class NodeServices: Sendable {
     let sentinel: Sentinel
     let statisticsBase = StatisticsBase()
     let reachability: Reachability
+    let events: EventLog
     let addresses: PeerAddresses
     let wanSchedule = SharedWANSchedule()
     /// The time that the members agree on: what all that has to do with data goes by.
@@ -126,6 +128,7 @@ final class NodeServices: Sendable {
         founding = Founding(isAsked: configuration.current.isFounding)
         reachability = Reachability(
             shards: hosts.count, topology: topology, founding: founding)
+        events = EventLog(startingIn: topology, past)
         self.addresses = addresses
         self.startedAt = startedAt
         access.sessionState.users.follow(topology)

@@ -28,12 +28,12 @@ final class JoinClient: StreamHandler {
     /// Who asks, and what it proves that with.
     struct Credentials: Sendable {
         let description: MemberDescription
-        let secret: [UInt8]
+        let secrets: ClusterSecrets
         let tls: NodeTLS
 
         init(_ description: MemberDescription, _ configuration: Configuration, _ tls: NodeTLS) {
             (self.description, self.tls) = (description, tls)
-            secret = Array(configuration.clusterSecret.revealed.utf8)
+            secrets = ClusterSecrets(configuration)
         }
     }
 
@@ -59,7 +59,7 @@ final class JoinClient: StreamHandler {
 
     private let wish: Wish
     private let description: MemberDescription
-    private let secret: [UInt8]
+    private let secrets: ClusterSecrets
     private let nonce = PeerLevels.nonce()
     private let proposal: ProposalID
     private var reader = PeerFrameReader(sizeMax: PeerFrameReader.handshakeSizeMax)
@@ -70,7 +70,7 @@ final class JoinClient: StreamHandler {
 
     private init(_ wish: Wish, _ credentials: Credentials, done: @escaping (Outcome) -> Void) {
         self.wish = wish
-        (description, secret) = (credentials.description, credentials.secret)
+        (description, secrets) = (credentials.description, credentials.secrets)
         self.done = done
         var random = SeededRandom.fromSystem()
         proposal = ProposalID(joiningUpTo: .highest, random: random.next())
@@ -183,10 +183,9 @@ final class JoinClient: StreamHandler {
     private func outcome(ofProbe payload: [UInt8]) -> Outcome {
         guard case .copy(let address, let life, let code)? = try? PeerHandshake.decode(payload)
         else { return .failed("no other instance of this node is known there") }
-        let expected = Cryptography.hmacSHA256(
-            key: secret, message: PeerHandshake.notice(to: hello, life: life, address: address))
-        return Cryptography.constantTimeEquals(code, expected)
-            ? .copy(address) : .refused("its 'cluster-secret' differs from this node's")
+        let notice = PeerHandshake.notice(to: hello, life: life, address: address)
+        return secrets.key(of: code, over: notice) != nil
+            ? .copy(address) : .refused(ClusterSecrets.mismatch)
     }
 
     private func greet(_ payload: [UInt8], _ stream: TCPStream) {
@@ -195,15 +194,8 @@ final class JoinClient: StreamHandler {
         case .reject(JoiningPort.refusal): finish(.new)
         case .reject(let reason): finish(.refused(reason))
         case .welcome(let welcome):
-            func code(_ role: PeerHandshake.Role) -> [UInt8] {
-                Cryptography.hmacSHA256(
-                    key: secret,
-                    message: PeerHandshake.transcript(
-                        role, hello: hello, acceptorID: welcome.nodeID,
-                        acceptorNonce: welcome.nonce))
-            }
-            guard Cryptography.constantTimeEquals(welcome.code, code(.acceptor)) else {
-                return finish(.refused("its 'cluster-secret' differs from this node's"))
+            guard let proof = secrets.proof(for: welcome, to: hello) else {
+                return finish(.refused(ClusterSecrets.mismatch))
             }
             // Later releases refuse this node themselves.
             guard PeerLevels.named(in: welcome.nonce).upperBound > .initial else {
@@ -211,7 +203,7 @@ final class JoinClient: StreamHandler {
             }
             isProven = true
             reader.sizeMax = Self.topologySizeMax
-            stream.write(PeerHandshake.frame(.proof(code(.opener))))
+            stream.write(PeerHandshake.frame(.proof(proof)))
             var writer = PeerFrameWriter()
             let request: ControlMessage =
                 switch wish {

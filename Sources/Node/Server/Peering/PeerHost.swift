@@ -76,6 +76,8 @@ protocol PeerServices: AnyObject, Sendable {
     func move(_ connection: PeerConnection.Transit, to shard: Int)
     /// Whether the failure detector has no doubt about the node.
     func isAlive(_ node: NodeNumber) -> Bool
+    /// Why a member that is running cannot be connected to; nil once that is no longer so.
+    func note(_ node: NodeNumber, refusal: String?)
     /// For the failure detector: a connection to the node broke.
     func linkBroke(to node: NodeNumber)
     /// Has every loop check its links after a member has stopped responding to probes.

@@ -324,7 +324,7 @@ final class PeerLink: StreamHandler {
         owesDrainConfirmation = false
         if case .closed = state { return }
         state = .waiting
-        if let error { note(error.description) }
+        if let error { note(error.description, isRunning: !wasReady && error.isTLSRefusal) }
         if wasReady {
             services.log.debug(
                 "lost the connection to a member",
@@ -354,30 +354,28 @@ final class PeerLink: StreamHandler {
 
     // MARK: Handshake and messages
 
+    private var secrets: ClusterSecrets { ClusterSecrets(services.configuration.current) }
+
     private func greet(_ payload: [UInt8], _ stream: TCPStream) {
         guard let hello, let message = try? PeerHandshake.decode(payload) else {
             return drop("the other side does not speak the peer protocol")
         }
         switch message {
-        case .reject(let reason): return drop("refused: \(reason)")
+        case .reject(let reason):
+            // A node that is still joining has taken the member's address.
+            return drop("refused: \(reason)", isRunning: reason != JoiningPort.refusal)
         case .copy(let address, let other, let code):
             guard isProven(code, hello, life: other, address) else { return }
             services.noteCopy(
                 of: node, address, life: other, nowNs: host.loop.now.monotonicNs)
-            return drop("refused: this node is already running at \(address)")
+            return drop("refused: this node is already running at \(address)", isRunning: true)
         case .forgotten(let life, let code):
             guard isProven(code, hello, life: life, nil) else { return }
             services.noteForgotten(life, by: nodeID, host.loop.now)
             return drop("this node's data directory was rolled back to an earlier state")
         case .welcome(let welcome):
-            let secret = Array(services.configuration.current.clusterSecret.revealed.utf8)
-            let expected = Cryptography.hmacSHA256(
-                key: secret,
-                message: PeerHandshake.transcript(
-                    .acceptor, hello: hello, acceptorID: welcome.nodeID,
-                    acceptorNonce: welcome.nonce))
-            guard Cryptography.constantTimeEquals(welcome.code, expected) else {
-                return drop("the peer has a different 'cluster-secret'")
+            guard let proof = secrets.proof(for: welcome, to: hello) else {
+                return drop(ClusterSecrets.mismatch, isRunning: true)
             }
             let isOther = welcome.nodeID != nodeID || welcome.number != node
             if isOther, host.topology.member(id: welcome.nodeID) != nil {
@@ -385,18 +383,13 @@ final class PeerLink: StreamHandler {
             }
             levels = PeerLevels.named(in: welcome.nonce)
             if !isOther, let reason = host.topology.featureLevel.refusal(ofNodeSupporting: levels) {
-                return drop(reason)
+                return drop(reason, isRunning: true)
             }
             let isAdmitted = isOther || services.admit(nodeID, life: welcome.life)
             guard !switchover.isGreeting || welcome.life == life else {
                 return drop("the node has restarted")
             }
             life = welcome.life
-            let proof = Cryptography.hmacSHA256(
-                key: secret,
-                message: PeerHandshake.transcript(
-                    .opener, hello: hello, acceptorID: welcome.nodeID,
-                    acceptorNonce: welcome.nonce))
             stream.write(PeerHandshake.frame(.proof(proof)))
             // One of another cluster should know, too, whose address it has.
             if isOther {
@@ -433,11 +426,9 @@ final class PeerLink: StreamHandler {
     private func isProven(
         _ code: [UInt8], _ hello: PeerHandshake.Hello, life: UInt64, _ address: String?
     ) -> Bool {
-        let expected = Cryptography.hmacSHA256(
-            key: Array(services.configuration.current.clusterSecret.revealed.utf8),
-            message: PeerHandshake.notice(to: hello, life: life, address: address))
-        guard Cryptography.constantTimeEquals(code, expected) else {
-            drop("the peer has a different 'cluster-secret'")
+        let notice = PeerHandshake.notice(to: hello, life: life, address: address)
+        guard secrets.key(of: code, over: notice) != nil else {
+            drop(ClusterSecrets.mismatch, isRunning: true)
             return false
         }
         return true
@@ -463,11 +454,12 @@ final class PeerLink: StreamHandler {
         pauseMs = Self.pauseMsMin
         tries = 0
         lastProblem = ""
+        if isReporting { services.note(node, refusal: nil) }
         output.stream = stream
         services.log.debug(
             "connected to a member",
             ["node": .integer(Int(node.rawValue)), "address": .text(place)])
-        if let failure = stream.lookupFailure, host.index == 0, purpose == .requests {
+        if let failure = stream.lookupFailure, isReporting {
             services.log.warn(
                 "connected to a member at its last known address",
                 ["node": .integer(Int(node.rawValue)), "reason": .describing(failure)])
@@ -552,29 +544,43 @@ final class PeerLink: StreamHandler {
     private func switchFailed(_ error: PlatformError?) {
         switchover.failed()
         output.release()
-        guard let error, host.index == 0, purpose == .requests else { return }
+        guard let error, isReporting else { return }
         services.log.info(
             "the link to a member stays unencrypted for now",
             ["node": .integer(Int(node.rawValue)), "reason": .describing(error)])
     }
 
     /// The requests on the link have failed, and must not arrive once a cut has healed.
-    private func drop(_ reason: String) {
-        note(reason)
+    private func drop(_ reason: String, isRunning: Bool = false) {
+        note(reason, isRunning: isRunning)
         if isReady { stream?.reset() } else { stream?.close() }
     }
 
+    /// All links to a member have the same problem, as a rule, so one of them reports it.
+    private var isReporting: Bool { host.index == 0 && purpose == .requests }
+
     /// Logs a problem once, not at every try; that it is not found elsewhere is none.
-    private func note(_ problem: String) {
+    ///
+    /// - Parameter isRunning: whether the problem shows that the member is up.
+    private func note(_ problem: String, isRunning: Bool = false) {
         guard problem != lastProblem, place == address else { return }
         lastProblem = problem
-        // All connections have the same one, as a rule: one tells.
+        if isReporting { services.note(node, refusal: isRunning ? problem : nil) }
         services.log.log(
-            host.index == 0 && purpose == .requests ? .warn : .debug, "no connection to a member",
+            isReporting ? .warn : .debug, "no connection to a member",
             [
                 "node": .integer(Int(node.rawValue)), "address": .text(address),
                 "reason": .text(problem),
             ])
+    }
+}
+
+extension PlatformError {
+    /// Whether the other side has answered, and one side has not accepted the other's TLS.
+    fileprivate var isTLSRefusal: Bool {
+        guard case .failed(let operation, _, let reason) = self else { return false }
+        return operation.hasPrefix("TLS")
+            && ["certificate", "alert", "TLS"].contains { reason.contains($0) }
     }
 }
 

@@ -73,7 +73,7 @@ extension KeyDescription.UnknownReason {
         case .refused(.overloaded): "is overloaded"
         case .refused(.diskFull): "its disk is full"
         case .refused(.late): "the request timed out in its queue"
-        case .refused(.clock): "its clock offset is too large"
+        case .refused(.clock): "its clock is off, or not yet compared with the cluster's"
         case .refused(.locked), .refused(.busy): "has locked the key"
         case .refused(.conflict), .refused(.merged), .refused(.fenced), .refused(.noReceipt):
             "has refused the request"

@@ -1,4 +1,6 @@
 internal import MartletAdmin
+internal import MartletEssentials
+internal import MartletMembership
 
 extension NodeAdmin {
     func backup(operation: Int?) throws(AdminError) -> BackupReport {
@@ -6,7 +8,12 @@ extension NodeAdmin {
     }
 
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport {
-        try backups.begin(order)
+        let report = try backups.begin(order)
+        if case .restore = order.task {
+            services.events.record(
+                .restore, "node \(number) began to restore from \(order.directory)")
+        }
+        return report
     }
 
     func stopBackup(operation: Int?) throws(AdminError) -> BackupReport { backups.stop(operation) }

@@ -53,8 +53,11 @@ extension NodeAdmin {
         } catch {
             throw .refused(error.description)
         }
-        if let first { _ = try change(first) }
-        return try change(.setBound(update))
+        var losses: [Loss]?
+        if let first { losses = try change(first).losses }
+        var report = try change(.setBound(update))
+        report.losses = losses
+        return report
     }
 
     func setChangePolicy(_ policy: ChangeStream.Policy) throws(AdminError) -> KeyspaceReport {
@@ -76,7 +79,7 @@ extension NodeAdmin {
     }
 
     /// At level 5, `atomicity=available` is the default and has no other form.
-    private func compatible(_ change: TopologyChange) -> TopologyChange {
+    func compatible(_ change: TopologyChange) -> TopologyChange {
         guard topology.featureLevel < .sixth,
             case .setKeyspace(let prefix, let quorums, let n, let mode, .available, let scope) =
                 change
@@ -103,8 +106,11 @@ extension NodeAdmin {
     /// Returns what this node serves by once the change is made. Other nodes follow by themselves.
     private func change(_ change: TopologyChange) throws(AdminError) -> KeyspaceReport {
         try checkShape(change)
+        let losses = losses(by: [change])
         try decide(change)
-        return try keyspaces()
+        var report = try keyspaces()
+        report.losses = losses
+        return report
     }
 
     /// Refuses another number of partitions or replicas that cannot be, or not now.
@@ -120,6 +126,6 @@ extension NodeAdmin {
         guard let away, change.needsEveryMember(of: state.topology) else { return }
         throw .refused(
             "node \(away) cannot be reached, and requests would fail while n changes to or from "
-                + "1 or 2: start it first, or if it is lost, 'martletctl forget \(away)'")
+                + "1 or 2: \([away].startOrForget)")
     }
 }

@@ -3,7 +3,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletSettings
 
-/// Changes that would cost a quorum, and dry runs.
+/// Changes that would cost a quorum.
 ///
 /// The leader checks quorums too. This node notices a closed connection sooner than the leader
 /// misses a member, and the leader may run a release that does not check.
@@ -49,44 +49,11 @@ extension NodeAdmin {
         throw .refused(loss.description)
     }
 
-    func preview(_ dryRun: DryRun) throws(AdminError) -> TransferReport {
-        var state = services.currentState
-        let changes = try changes(of: dryRun, state.topology)
-        switch state.topology.planning(changes) {
-        case .success(let next): state.topology = next
-        case .failure(let refusal): throw .refused(refusal.description)
-        }
-        var report = report(state, judgesGoal: true)
-        report.isDryRun = true
-        report.waits.removeAll { $0.reason == .staged || $0.reason == .quorum }
-        do throws(AdminError) {
-            for change in changes { try checkShape(change) }
-            try checkQuorums(changes)
-        } catch {
-            report.refusal = error.description
-        }
-        return report
-    }
-
-    private func changes(
-        of dryRun: DryRun, _ topology: Topology
-    ) throws(AdminError) -> [TopologyChange] {
-        switch dryRun {
-        case .leave(let words): try stayingMembers(words, topology).map { .leave($0.id) }
-        case .weigh(let word, let weight):
-            try stayingMembers([word], topology).map { .weigh($0.id, weight: weight) }
-        case .rezone(let word, let zone):
-            try stayingMembers([word], topology).map { .rezone($0.id, zone: zone) }
-        case .split(let partitions): [.split(partitions: partitions)]
-        case .replicate(let n): [.replicate(n: n)]
-        case .region(let change): [.region(change)]
-        }
-    }
 }
 
 extension Topology {
     /// What the leader would make of these changes in a cluster that holds data.
-    fileprivate func planning(_ changes: [TopologyChange]) -> Result<Topology, TopologyRefusal> {
+    func planning(_ changes: [TopologyChange]) -> Result<Topology, TopologyRefusal> {
         var next = self
         do throws(TopologyRefusal) {
             for change in changes {

@@ -10,9 +10,7 @@ extension NodeAdmin {
     }
 
     func changeRegions(_ change: RegionChange) throws(AdminError) -> TransferReport {
-        try checkShape(.region(change))
-        try decide(.region(change))
-        return try transfers()
+        try reshape(.region(change))
     }
 }
 

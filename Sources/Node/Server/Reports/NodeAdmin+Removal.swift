@@ -9,6 +9,10 @@ internal import MartletPlatform
 extension NodeAdmin {
     /// The control plane gives a change up sooner, and says why.
     private static let removalTimeoutMs: UInt64 = 20_000
+    private static let lostLog = Loss(
+        .data,
+        "topology changes stored only by the lost voters are lost: the latest changes to members, "
+            + "keyspaces and addresses, and flushes")
 
     func planRemoval(
         _ removal: Removal, of words: [String]
@@ -16,10 +20,14 @@ extension NodeAdmin {
         let state = services.currentState
         let members = try members(words, state.topology)
         let consensus = try consensus()
-        return RemovalReport(
+        var report = RemovalReport(
             nodes: nodes(members, state.topology), epoch: state.topology.epoch, isMade: false,
             obstacle: obstacle(to: removal, members, state, consensus),
             consequences: consequences(of: removal, members, state.topology, consensus))
+        let change = TopologyChange.forget(members.map(\.id))
+        report.losses = losses(by: [change]) + (removal == .recover ? [Self.lostLog] : [])
+        report.warnings = warnings(about: change)
+        return report
     }
 
     func remove(_ removal: Removal, _ words: [String]) throws(AdminError) -> RemovalReport {
@@ -146,15 +154,6 @@ extension NodeAdmin {
             "Writes that only \(it) \(isOne ? "has" : "have") acknowledged are lost: those at "
                 + "w = 1, and those whose other replicas are also lost.",
         ]
-        let bare = topology.partitioning.all.count { partition in
-            topology.placement.replicas(of: partition).prefix(topology.tiers.counts.least)
-                .allSatisfy { replica in members.contains { $0.number == replica } }
-        }
-        if bare > 0 {
-            texts.append(
-                "In \(bare) of \(topology.partitioning.count) partitions, some keys have no "
-                    + "other replica at their replication factor: those keys are lost.")
-        }
         let emptied = removal == .forget ? topology.regions(emptiedWithout: members) : []
         texts += emptied.map {
             "Region \($0) is removed, and w=EACH no longer waits for it. Writes that it had not "
@@ -173,9 +172,6 @@ extension NodeAdmin {
                     + "remaining replicas: until then \(isOne ? "it stays" : "they stay") listed "
                     + "as lost. 'martletctl transfers' shows the progress.")
         case .recover:
-            texts.append(
-                "Topology changes stored only by the lost voters are lost: the latest changes to "
-                    + "members, keyspaces and addresses, and flushes.")
             texts.append(
                 "The lost nodes must stay off or isolated permanently: until they contact a "
                     + "survivor, they can run as a separate cluster.")

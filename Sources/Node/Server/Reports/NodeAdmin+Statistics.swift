@@ -8,7 +8,10 @@ extension NodeAdmin {
     /// A member needs a round trip, a pass of each of its loops and a turn on a worker thread.
     private static let statisticsTimeoutMs: UInt64 = 1000
 
-    func statistics() throws(AdminError) -> StatisticsReport {
+    func statistics() throws(AdminError) -> StatisticsReport { try survey().statistics }
+
+    /// The statistics of all members, and the readings that this node's are made of.
+    func survey() throws(AdminError) -> (statistics: StatisticsReport, readings: [ShardReading]) {
         let state = services.currentState
         let others = state.reachable
         let timeoutMs = Self.statisticsTimeoutMs + Self.wanAllowanceMs(state.topology)
@@ -22,12 +25,13 @@ extension NodeAdmin {
         let own = NodeStatistics(
             services, number: number, readings, nowNs: SystemClock.monotonicNs())
         let responses = latch.wait(timeoutMs: timeoutMs + Self.loopTimeoutMs) ?? [:]
-        return StatisticsReport(
+        let statistics = StatisticsReport(
             nodes: state.topology.members.map { member in
                 // A response that cannot be parsed is reported as none.
                 let received = responses[member.number].flatMap { try? JSON(parsing: $0) }
                 return (Int(member.number.rawValue), member.number == number ? own.json : received)
             })
+        return (statistics, readings)
     }
 }
 

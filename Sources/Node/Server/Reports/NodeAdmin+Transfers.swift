@@ -72,20 +72,21 @@ extension NodeAdmin {
 
     func rezone(_ word: String, zone: String) throws(AdminError) -> TransferReport {
         guard !zone.isEmpty else { throw .refused("the zone must not be empty") }
-        for var member in try stayingMembers([word], services.reachability.current.topology) {
-            member.description.zone = zone
-            if let defect = member.description.defect { throw .refused(defect) }
-            try decide(.rezone(member.id, zone: zone))
-        }
-        return try transfers()
+        var member = try stayingMembers([word], services.reachability.current.topology)[0]
+        member.description.zone = zone
+        if let defect = member.description.defect { throw .refused(defect) }
+        return try make(.rezone(member.id, zone: zone))
     }
 
     func replace(_ lost: String, by heir: String) throws(AdminError) -> TransferReport {
         let topology = services.reachability.current.topology
-        let heir = try stayingMembers([heir], topology)[0]
-        if let obstacle = try planRemoval(.forget, of: [lost]).obstacle { throw .refused(obstacle) }
-        try decide(.replace(try members([lost], topology)[0].id, by: heir.id))
-        return try transfers()
+        let change = try changes(of: .replace(lost, by: heir), topology)[0]
+        try checkForget(of: lost)
+        return try make(change)
+    }
+
+    func checkForget(of word: String) throws(AdminError) {
+        if let obstacle = try planRemoval(.forget, of: [word]).obstacle { throw .refused(obstacle) }
     }
 
     func leave(_ words: [String]) throws(AdminError) -> TransferReport {
@@ -95,6 +96,7 @@ extension NodeAdmin {
             throw .refused("not all members can leave: one must remain to store the data")
         }
         try checkQuorums(leavers.map { .leave($0.id) })
+        let losses = losses(by: leavers.map { .leave($0.id) })
         var done: [String] = []
         // This node goes last: an empty cluster removes it at once.
         let others = leavers.filter { $0.number != number }
@@ -109,7 +111,9 @@ extension NodeAdmin {
             }
             done.append("node \(member.number)")
         }
-        return try transfers()
+        var report = try transfers()
+        report.losses = losses
+        return report
     }
 
     func weigh(_ word: String, weight: Int) throws(AdminError) -> TransferReport {
@@ -117,10 +121,8 @@ extension NodeAdmin {
         guard range.contains(weight) else {
             throw .refused("the weight must be \(range.lowerBound) to \(range.upperBound)")
         }
-        for member in try stayingMembers([word], services.reachability.current.topology) {
-            try decide(.weigh(member.id, weight: weight))
-        }
-        return try transfers()
+        let member = try stayingMembers([word], services.reachability.current.topology)[0]
+        return try make(.weigh(member.id, weight: weight))
     }
 
     func split(into partitions: Int) throws(AdminError) -> TransferReport {
@@ -129,10 +131,18 @@ extension NodeAdmin {
 
     func replicate(_ n: Int) throws(AdminError) -> TransferReport { try reshape(.replicate(n: n)) }
 
-    private func reshape(_ change: TopologyChange) throws(AdminError) -> TransferReport {
+    func reshape(_ change: TopologyChange) throws(AdminError) -> TransferReport {
         try checkShape(change)
+        return try make(change)
+    }
+
+    private func make(_ change: TopologyChange) throws(AdminError) -> TransferReport {
+        let (losses, warnings) = (losses(by: [change]), warnings(about: change))
         try decide(change)
-        return try transfers()
+        var report = try transfers()
+        report.losses = losses
+        report.warnings += warnings
+        return report
     }
 
     /// Those who are to hold something, and so can be told to hold more, less or nothing.
@@ -143,7 +153,7 @@ extension NodeAdmin {
         for member in named where !member.isStaying {
             throw .refused(
                 member.isLost
-                    ? "node \(member.number) is lost: run 'martletctl forget' to replace it"
+                    ? "node \(member.number) is lost: see 'martletctl help forget'"
                     : "node \(member.number) is already leaving: see 'martletctl transfers'")
         }
         return named

@@ -41,7 +41,7 @@ final class NodeAdmin: AdminBackend {
     // MARK: Status
 
     func status() throws(AdminError) -> StatusReport {
-        let readings = try services.collect(timeoutMs: Self.loopTimeoutMs) { ShardReading($0) }
+        let (statistics, readings) = try survey()
         let state = services.currentState
         let topology = state.topology
         let nowNs = SystemClock.monotonicNs()
@@ -71,9 +71,16 @@ final class NodeAdmin: AdminBackend {
         report.bounds = try keyspaces().bounds
         report.indexes = indexes()
         if topology.linearizable.isUsed { report.logs = LogsReport(total.logs) }
-        report.waits = state.waits(configuration, as: number)
+        var diagnosis = diagnosis(state, readings, statistics)
+        diagnosis.views = report.views
+        (report.waits, report.problems) = (diagnosis.waits, diagnosis.problems)
+        report.events = ClusterEvent.merging(services.events.all, statistics)
+        report.nowMs = SystemClock.wallMs()
         report.writesToEachRegion = configuration.w == .each
-        if topology.spansRegions { report.regions = try regions() }
+        if topology.spansRegions {
+            report.regions = RegionReport(
+                topology, at: number, reachable: state.reachable, statistics)
+        }
         return report
     }
 
@@ -267,7 +274,7 @@ final class NodeAdmin: AdminBackend {
         let readings = try services.collect(timeoutMs: Self.loopTimeoutMs) { ShardReading($0) }
         let plaintext = try services.collect(timeoutMs: Self.loopTimeoutMs) { PlaintextCounts($0) }
         return NodeMetrics(services, number: number, readings).all
-            + services.tls.metrics(plaintext: plaintext)
+            + services.tls.metrics(plaintext: plaintext) + [.problems(ownProblems(readings))]
     }
 }
 

@@ -135,14 +135,9 @@ struct NodeMetrics {
             Metric(
                 "martlet_atomicity_fallbacks_total", .counter,
                 "Times that a request on ordered keys continued without atomicity.",
-                AtomicityFallback.allCases.map {
-                    MetricSample(Double(total.fallbacks[$0] ?? 0), ["reason": $0.rawValue])
-                }
-                    + [
-                        MetricSample(Double(total.engine.bypassedIntents), ["reason": "in_doubt"]),
-                        MetricSample(
-                            Double(total.engine.sloppyCommands), ["reason": "no_majority"]),
-                    ]),
+                total.engine.fallbacks(with: total.fallbacks).map {
+                    MetricSample(Double($0.count), ["reason": $0.reason])
+                }),
             .total(
                 "martlet_transactions_total", "Transactions that reached their commit.",
                 total.transactions),

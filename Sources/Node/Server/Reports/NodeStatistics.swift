@@ -50,6 +50,7 @@ struct NodeStatistics {
             "started_at_ms": .exact(services.startedAt.wallMs),
             "uptime_ms": .exact((nowNs - services.startedAt.monotonicNs) / 1_000_000),
             "unreadiness": services.unreadiness.map(JSON.string) ?? .null,
+            "clock_defect": state.clockDefect.map(JSON.string) ?? .null,
             "warnings": .array(warnings.map(JSON.string)),
             ModeSurvey.field: .string(configuration.consistencyMode.rawValue),
             "clients": .integer(services.clients.count),
@@ -62,6 +63,11 @@ struct NodeStatistics {
             "commands": .exact(total.commands),
             "writes": .exact(total.engine.writes),
             "errors": .object(errors.map { JSON.Member($0.key, .exact($0.value)) }),
+            "recent": [
+                "atomicity_fallbacks": recent(\.fallbacks), "errors": recent(\.errors),
+            ],
+            "certificate_seconds_left": certificates,
+            "events": .array(services.events.shared.map(\.json)),
             "latency_us": latency,
             "hints": hints,
             "repair": repair,
@@ -82,7 +88,19 @@ struct NodeStatistics {
             "size_bytes": services.diskSizeBytes.map(JSON.integer) ?? .null,
             "free_bytes": .exact(statistics.freeBytes),
             "data_bytes": .exact(statistics.tableFilesBytes + statistics.memtableBytes),
+            "floor_bytes": .integer(Int(clamping: services.storage.spaceBytes.1)),
+            "corrupt": .bool(services.reachability.current.damageNs != nil),
         ]
+    }
+
+    private func recent(_ names: (RecentFailures.Reading) -> [String]) -> JSON {
+        .array(Set(readings.flatMap { names($0.recentFailures) }).sorted().map(JSON.string))
+    }
+
+    private var certificates: JSON {
+        guard let loaded = services.tls.loaded else { return .null }
+        let now = Int(SystemClock.wallMs() / 1000)
+        return ["node": .integer(loaded.nodeExpiry - now), "ca": .integer(loaded.caExpiry - now)]
     }
 
     private var latency: JSON {

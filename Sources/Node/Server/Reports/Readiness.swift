@@ -1,3 +1,4 @@
+internal import MartletAdmin
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
@@ -46,6 +47,7 @@ struct Readiness {
         if state.isStopping { return "the node is stopping" }
         return state.obstacle ?? loopObstacle(nowNs: nowNs) ?? state.clockDefect
             ?? quorumObstacle(nowNs: nowNs)
+            ?? (state.awaitsClock ? ClockJudgement.unknown.defect : nil)
             ?? (keepsFittest && isAmongFittest ? nil : fitnessObstacle) ?? clientObstacle
     }
 
@@ -133,12 +135,11 @@ struct Readiness {
 
     private static func absence(_ state: Reachability.State, as node: NodeNumber?) -> String? {
         guard let node else { return nil }
-        let down = state.down(besides: node)
-        let members = state.topology.activeMembers.map(\.number)
-        let absent = members.filter(down.contains)
+        let absent = state.absentees(besides: node, nowNs: 0)
         guard !absent.isEmpty else { return nil }
-        let hasMajority = 2 * absent.count < members.count
-        return "waiting for \(absent.named): \(absent.startOrForget)"
+        let hasMajority =
+            2 * absent.count { $0.refusal == nil } < state.topology.activeMembers.count
+        return "waiting for \(absent.map(\.node).named): \(absent.remedy)"
             + (hasMajority ? "" : " (without a majority, see 'martletctl help recover' first)")
     }
 

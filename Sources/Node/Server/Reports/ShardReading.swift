@@ -7,6 +7,7 @@ internal import MartletSessions
 struct ShardReading: Sendable {
     let figures: ShardFigures
     let latencies: LatencyHistogram
+    let recentFailures: RecentFailures.Reading
     let areWritesHeld: Bool
     /// What waits for each other member, on the connections of this loop.
     let peerQueues: [PeerQueue]
@@ -30,6 +31,7 @@ struct ShardReading: Sendable {
     init(_ shard: Shard) {
         figures = ShardFigures(shard)
         latencies = shard.clients.latencies.total
+        recentFailures = shard.noteFailures()
         areWritesHeld = shard.dataPlane.areWritesHeld
         peerQueues = shard.peers.queues
         pacerShare = shard.dataPlane.pacer.share

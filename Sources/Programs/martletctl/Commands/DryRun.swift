@@ -12,25 +12,33 @@ extension CommandInvocation {
         return changeWords
     }
 
-    /// Makes a change that moves partitions, or with `--plan` only shows what it would do.
+    var isDryRun: Bool { words.contains("--plan") }
+
+    /// Makes a change that may move partitions, or with `--plan` only shows what it would do.
     ///
     /// - Parameter query: names the change to `GET /v1/plan`.
     func change(
-        _ path: String, body: JSON, query: KeyValuePairs<String, String>
+        method: String = "POST", _ path: String, body: JSON, query: KeyValuePairs<String, String>,
+        describe: (JSON) -> String = TransferText.describePlan
     ) throws(Failure) -> String {
-        guard words.contains("--plan") else {
-            let answer = try client.send("POST", path, body: body)
-            return try show(answer, describe: TransferText.describePlan)
-        }
         let parameters = query.map { "\($0.key)=\(AdminClient.encoded($0.value))" }
-        return try show("/v1/plan?" + parameters.joined(separator: "&")) { report in
+        let request = ChangeRequest(
+            method: method, path: path, body: body,
+            dryRun: "/v1/plan?" + parameters.joined(separator: "&"))
+        guard isDryRun else {
+            return try show(confirmation.make(request, with: client), describe: describe)
+        }
+        return try show(request.dryRun) { report in
             guard report["dry_run"]?.bool == true else {
                 return "Nothing was changed. This node's release cannot do a dry run.\n"
             }
+            let losses = LossText(report)
+            let refusal = report["refusal"]?.string.map {
+                "It would be refused: \(Table.printable($0)).\n"
+            }
             let verdict =
-                report["refusal"]?.string.map { "It would be refused: \(Table.printable($0)).\n" }
-                ?? "It would be accepted, as far as this node knows.\n"
-            return "Dry run: nothing was changed.\n" + verdict + "\n"
+                refusal ?? losses.verdict ?? "It would be accepted, as far as this node knows.\n"
+            return "Dry run: nothing was changed.\n" + verdict + losses.list + "\n"
                 + TransferText.describe(report)
         }
     }

@@ -20,7 +20,8 @@ extension Subcommand {
 
             n is the replication factor: 1 to 9, or DEFAULT for the cluster's. Changing it creates a
             plan that copies or drops keys online; 'martletctl transfers' shows the progress, and
-            'abort' reverts it. QUORUM and ALL follow the current n.
+            'abort' reverts it. QUORUM and ALL follow the current n. If set or unset leaves keys with
+            fewer copies, it asks first on a terminal; with --plan it only shows what would move.
 
             mode is ordered (linearizable while a majority of a key's primaries takes part),
             available (no locks: cheaper, but two racing SET NX may both succeed), linearizable
@@ -57,15 +58,15 @@ extension Subcommand {
             it at once, the others when they return.
             """,
         run: { invocation throws(Failure) in
-            let words = invocation.words
+            let words = invocation.changeWords
             switch words.first {
-            case "list" where words.count == 1:
+            case "list" where words.count == 1 && !invocation.isDryRun:
                 return try invocation.show("/v1/keyspaces", describe: KeyspaceText.describe)
             case "set" where words.count >= 3:
                 return try KeyspaceText.set(words[1], words[2...], invocation)
             case "unset" where words.count == 2:
                 return try KeyspaceText.unset(words[1], invocation)
-            case "database" where words.count >= 3:
+            case "database" where words.count >= 3 && !invocation.isDryRun:
                 return try KeyspaceText.setDatabase(words[1], words[2...], invocation)
             default:
                 throw .usage(
@@ -176,12 +177,12 @@ private enum KeyspaceText {
     static func set(
         _ prefix: String, _ words: ArraySlice<String>, _ invocation: CommandInvocation
     ) throws(Failure) -> String {
-        let body = try invocation.client.send("PUT", path(prefix), body: values(words))
-        return try invocation.show(body) { report in
-            guard !prefix.isEmpty else {
-                if words.first?.hasPrefix("atomicity=") == true { return defaultAtomicity(report) }
-                return "All keys: \(ChangePolicyText.value(in: report) ?? "changes = none")\n"
-            }
+        let body = try values(words)
+        guard !prefix.isEmpty else { return try setForAllKeys(body, invocation) }
+        return try invocation.change(
+            method: "PUT", path(prefix), body: body,
+            query: ["keyspace": prefix, "values": body.text]
+        ) { report in
             let keyspace = report["keyspaces"]?.elements.first { $0["prefix"]?.string == prefix }
             var set = names.compactMap { name in
                 text(keyspace?[name]).map { "\(name) = \($0)" }
@@ -192,6 +193,17 @@ private enum KeyspaceText {
                 + (set.isEmpty ? "all values" : set.joined(separator: ", ") + "; other values")
                 + " follow each node's settings\n"
                 + nesting(of: prefix, in: report) + plan(report)
+        }
+    }
+
+    private static func setForAllKeys(
+        _ values: JSON, _ invocation: CommandInvocation
+    ) throws(Failure) -> String {
+        guard !invocation.isDryRun else { throw .usage("'--plan' needs a prefix") }
+        return try invocation.show(invocation.client.send("PUT", path(""), body: values)) {
+            report in
+            guard values["atomicity"] == nil else { return defaultAtomicity(report) }
+            return "All keys: \(ChangePolicyText.value(in: report) ?? "changes = none")\n"
         }
     }
 
@@ -210,8 +222,9 @@ private enum KeyspaceText {
     static func unset(
         _ prefix: String, _ invocation: CommandInvocation
     ) throws(Failure) -> String {
-        let body = try invocation.client.send("DELETE", path(prefix), body: [:])
-        return try invocation.show(body) { report in
+        try invocation.change(
+            method: "DELETE", path(prefix), body: [:], query: ["unset_keyspace": prefix]
+        ) { report in
             "Keyspace '\(Table.printable(prefix))' removed\n" + plan(report)
         }
     }

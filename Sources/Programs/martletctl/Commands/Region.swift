@@ -58,7 +58,7 @@ private struct RegionCommand {
 
     func run() throws(Failure) -> String {
         guard scope == nil || words.first == "add" else { throw Self.usage }
-        let isDryRun = invocation.words.contains("--plan")
+        let isDryRun = invocation.isDryRun
         switch (words.first, words.count) {
         case ("list", 1) where !isDryRun:
             return try invocation.show("/v1/regions", describe: RegionText.describe)

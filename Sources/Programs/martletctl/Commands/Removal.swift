@@ -9,7 +9,8 @@ extension Subcommand {
             Removes lost members, given by number or id (see 'martletctl status'). Other members
             take over their partitions and copy the data from the remaining replicas. Until then
             they are listed as lost; 'martletctl transfers' shows the progress. With --plan, only
-            prints the consequences and any obstacles.
+            prints the consequences and any obstacles. If data or redundancy would be lost, it says
+            how much, and asks first on a terminal.
 
             Name all lost members in one command, because partitions wait for any that you leave
             out. It needs a majority of the voters. A running member cannot be forgotten: stop it
@@ -66,14 +67,19 @@ enum RemovalText {
     static func run(
         _ path: String, _ done: String, _ invocation: CommandInvocation, query: String, body: JSON
     ) throws(Failure) -> String {
-        if invocation.words.contains("--plan") {
-            return try invocation.show("\(path)?\(query)") { report in
-                let obstacle = report["obstacle"]?.string.map { "Blocked: \($0).\n" }
+        let request = ChangeRequest(path: path, body: body, dryRun: "\(path)?\(query)")
+        if invocation.isDryRun {
+            return try invocation.show(request.dryRun) { report in
+                let obstacle = report["obstacle"]?.string.map {
+                    "Blocked: \(Table.printable($0)).\n"
+                }
                 return "Dry run: nothing was changed.\n" + describe(report, "Affected:")
-                    + (obstacle ?? "Nothing blocks this change, as far as this node knows.\n")
+                    + TransferText.describeWarnings(report)
+                    + (obstacle ?? LossText(report).verdict
+                        ?? "Nothing blocks this change, as far as this node knows.\n")
             }
         }
-        let answer = try invocation.client.send("POST", path, body: body)
+        let answer = try invocation.confirmation.make(request, with: invocation.client)
         return try invocation.show(answer) { describe($0, "\(done):") }
     }
 

@@ -174,7 +174,8 @@ private enum RepairText {
                 case "hints": "it holds hints that may predate the deletes, or a long transaction"
                 case "missing": "it does not have the tombstones yet"
                 case "unverified": "its data has not been verified against the other replicas"
-                case "clock": "its clock is off, or its timestamps are ahead, as after FLUSHALL"
+                case "clock":
+                    "its clock is off or not yet compared, or its timestamps are ahead, as after FLUSHALL"
                 case let name: name
                 }
             out +=

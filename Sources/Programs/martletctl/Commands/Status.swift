@@ -4,52 +4,62 @@ internal import MartletPlatform
 extension Subcommand {
     static let status = Subcommand(
         name: "status", synopsis: "status",
-        summary: "Show the node, the cluster and its members.",
+        summary: "Show the cluster, its problems and its members.",
         details: """
             Prints the cluster as the queried node (marked *) sees it. 'share' is a member's part of
             the data, 'first' the partitions of which it is the first replica, and 'state' whether
             it is reachable. If any member cannot see another, a matrix follows: + alive, ? suspect,
             - dead. A member without a row did not respond. With several regions, it also prints
             the table of 'martletctl region list'.
+
+            Problems of the whole cluster are listed with what to do, the most severe first. They are
+            the same as on the dashboard, and do not change the exit status. The latest events follow.
             """,
         run: { invocation throws(Failure) in
             _ = try invocation.words(0...0)
             return try invocation.show("/v1/status", describe: StatusText.describe)
+        })
+
+    static let events = Subcommand(
+        name: "events", synopsis: "events", summary: "Show what has happened recently.",
+        details: """
+            Prints members that went down and came back, crashes, changes of membership, plans,
+            flushes and restores, oldest first. Each node keeps the last 20 of each kind in memory,
+            and the queried node adds the latest ones of the others.
+            """,
+        run: { invocation throws(Failure) in
+            _ = try invocation.words(0...0)
+            let status = try AdminClient.parse(invocation.client.get("/v1/status"))
+            guard let events = status["events"] else {
+                throw .failed("this node's release keeps no events")
+            }
+            guard !invocation.wantsJSON else {
+                return JSON.object([.init("events", events)]).text + "\n"
+            }
+            return events.elements.isEmpty
+                ? "No events since the nodes started.\n" : HealthText.events(status, last: .max)
         })
 }
 
 private enum StatusText {
     /// All members may get some when one is forgotten: 'martletctl transfers' has them all.
     private static let movesShownMax = 5
-    private static let stuckShownMax = 8
+    private static let eventsShownMax = 5
 
     static func describe(_ status: JSON) -> String {
         let node = status["node"] ?? .null
         let cluster = status["cluster"] ?? .null
         let members = status["members"]?.elements ?? []
         let summary =
-            clusterLine(cluster) + doubtLines(cluster["doubts"]) + atomicityLine(cluster)
-            + consensusLine(status["consensus"]) + moveLine(cluster, members)
-            + TransferText.describeWaits(status) + fitnessLines(members)
-        return summary + nodeLine(node) + logsLine(status["logs"] ?? .null)
-            + loadLines(status["load"] ?? .null) + "\n"
+            clusterLine(cluster) + consensusLine(status["consensus"]) + moveLine(cluster, members)
+            + nodeLine(node, isDegraded: HealthText.isCritical(status))
+            + logsLine(status["logs"] ?? .null)
+        let sections = [
+            summary, HealthText.problems(status), HealthText.events(status, last: eventsShownMax),
+        ]
+        return sections.filter { !$0.isEmpty }.map { $0 + "\n" }.joined()
             + regionLines(status["regions"] ?? .null) + table(members)
             + ViewText.describe(status["views"]?.elements ?? [])
-    }
-
-    /// Quorums depend on all other replicas while one cannot take every write.
-    private static func fitnessLines(_ members: [JSON]) -> String {
-        let conditions = [
-            ("catching_up", "catching up"), ("no_space", "below 'disk-floor'"),
-            ("stalled", "stalled"),
-        ]
-        return conditions.map { fitness, text in
-            let nodes = members.filter { $0["fitness"]?.string == fitness }
-                .compactMap { $0["number"] }
-            guard !nodes.isEmpty else { return "" }
-            return "Do not stop another node: \(list(nodes)) \(nodes.count == 1 ? "is" : "are") "
-                + "\(text).\n"
-        }.joined()
     }
 
     private static func regionLines(_ regions: JSON) -> String {
@@ -63,19 +73,6 @@ private enum StatusText {
         return "Cluster \(Table.printable(id)): epoch \(number("epoch")), "
             + "\(number("partitions")) partitions, n = \(number("n")), r = \(number("r")), "
             + "w = \(w)\(keyspaces(cluster["keyspaces"]?.integer ?? 0))\n"
-    }
-
-    /// What the settings may not have been meant to say.
-    private static func doubtLines(_ doubts: JSON?) -> String {
-        (doubts?.elements ?? []).map { "Note: \(Table.printable($0.string ?? "")).\n" }.joined()
-    }
-
-    private static func atomicityLine(_ cluster: JSON) -> String {
-        guard cluster["atomicity"]?.string == "available" else { return "" }
-        let first = cluster["feature_level"]?.integer == 5 ? "finalize the upgrade, and " : ""
-        return
-            "Note: without a majority, transactions and conditional writes go on, and can conflict. To refuse them, "
-            + "\(first)run: martletctl keyspace set '' atomicity=majority\n"
     }
 
     private static func keyspaces(_ count: Int) -> String {
@@ -125,23 +122,14 @@ private enum StatusText {
         return "It leads \(Figures.plural(led, "partition log")); "
             + "follower lag \(logs["lag"]?.integer ?? 0), "
             + "entries not yet applied by a majority \(logs["entries"]?.integer ?? 0)\n"
-            + stuckLine(logs["stuck"]?.elements ?? [])
     }
 
-    private static func stuckLine(_ partitions: [JSON]) -> String {
-        guard !partitions.isEmpty else { return "" }
-        let shown = partitions.prefix(stuckShownMax).map { "\($0.integer ?? 0)" }
-        let rest = partitions.count > shown.count ? ", …" : ""
-        return "\(Figures.plural(partitions.count, "partition log")) stuck "
-            + "(\(shown.joined(separator: ", "))\(rest)): linearizable keys there may fail. "
-            + "Check that the replicas are up and have disk space.\n"
-    }
-
-    private static func nodeLine(_ node: JSON) -> String {
+    private static func nodeLine(_ node: JSON, isDegraded: Bool) -> String {
         let isReady = node["ready"]?.bool ?? false
         let state =
             isReady
-            ? "is ready" : "is not ready: " + Table.printable(node["unreadiness"]?.string ?? "")
+            ? (isDegraded ? "is up, but the cluster has critical problems" : "is ready")
+            : "is not ready: " + Table.printable(node["unreadiness"]?.string ?? "")
         let name = node["number"]?.integer.map { "Node \($0)" } ?? "The node"
         let up = Figures.span(seconds: node["uptime_seconds"]?.integer ?? 0)
         let facts = [
@@ -153,31 +141,6 @@ private enum StatusText {
             Figures.bytes(node["disk_free_bytes"]?.number ?? 0) + " of disk free",
         ]
         return "\(name) \(state); up for \(up), " + facts.joined(separator: ", ") + "\n"
-            + diskLine(node["disk_state"]?.string)
-    }
-
-    private static func diskLine(_ state: String?) -> String {
-        switch state {
-        case "low": "The disk is nearly full: new values are refused.\n"
-        case "exhausted": "The disk is full: writes are refused until space is freed.\n"
-        default: ""
-        }
-    }
-
-    /// Only what asks for attention.
-    private static func loadLines(_ load: JSON) -> String {
-        let shards = load["shards"]?.elements ?? []
-        let behind = shards.indices.filter { shards[$0]["behind"]?.bool ?? false }
-        let lagging = (load["peers"]?.elements ?? []).filter { $0["lagging"]?.bool ?? false }
-            .compactMap { $0["node"]?.integer }
-        var lines = ""
-        if !behind.isEmpty {
-            lines +=
-                "Overloaded: new commands are refused on "
-                + "\(behind.count) of \(Figures.plural(shards.count, "shard")).\n"
-        }
-        for node in lagging { lines += "Node \(node) is not responding to requests in time.\n" }
-        return lines
     }
 
     private static func table(_ members: [JSON]) -> String {

@@ -34,7 +34,8 @@ extension Subcommand {
             returns once the change is planned; 'martletctl transfers --watch' shows the progress.
             Moves that involve an unreachable member wait for it.
 
-            It is refused if a quorum would be lost, given the members that are down.
+            It is refused if a quorum would be lost, given the members that are down. If keys would
+            have fewer copies, or span fewer zones, it says so and asks first on a terminal.
             With --plan, only shows what would move, and whether it would be refused.
 
             For lost members see 'martletctl help forget'.
@@ -88,19 +89,21 @@ extension Subcommand {
         })
 
     static let replace = Subcommand(
-        name: "replace", synopsis: "replace DEAD NEW",
+        name: "replace", synopsis: "replace [--plan] DEAD NEW",
         summary: "Replace a lost member with a new one.",
         details: """
             Start the new node with --join first, then name both by number or id. DEAD is removed
-            permanently ('martletctl remove --plan DEAD' shows the consequences), and NEW copies its
-            partitions from the other replicas. If both have the same weight and zone and NEW holds
-            no data yet, nothing else moves. The command returns once the change is planned.
+            permanently, as by 'martletctl forget', and NEW copies its partitions from the other
+            replicas. If both have the same weight and zone and NEW holds no data yet, nothing else
+            moves; it warns if their zones differ. The command returns once the change is planned.
+
+            With --plan, only shows what would move and be lost, and whether it would be refused.
             """,
         run: { invocation throws(Failure) in
-            let words = try invocation.words(2...2)
+            let words = try invocation.changeWords(2)
             let body: JSON = ["node": .string(words[0]), "by": .string(words[1])]
-            let answer = try invocation.client.send("POST", "/v1/replace", body: body)
-            return try invocation.show(answer, describe: TransferText.describePlan)
+            return try invocation.change(
+                "/v1/replace", body: body, query: ["replace": words[0], "by": words[1]])
         })
 }
 
@@ -122,7 +125,7 @@ enum TransferText {
             : "Done: nothing had to be moved.\n" + describeWarnings(report)
     }
 
-    private static func describeWarnings(_ report: JSON) -> String {
+    static func describeWarnings(_ report: JSON) -> String {
         (report["warnings"]?.elements ?? []).map { "Note: \(Table.printable($0.string ?? "")).\n" }
             .joined()
     }
@@ -144,11 +147,15 @@ enum TransferText {
     /// What a change is waiting for, and what ends each wait.
     static func describeWaits(_ report: JSON) -> String {
         (report["waits"]?.elements ?? []).map { wait in
-            let title = wait["blocking"]?.bool == false ? "In progress" : "Waiting"
-            let message = Table.printable(wait["message"]?.string ?? "")
-            let remedy = Table.printable(wait["remedy"]?.string ?? "")
-            return "\(title): \(message).\n  What to do: \(remedy).\n"
+            advice(wait["blocking"]?.bool == false ? "In progress" : "Waiting", wait)
         }.joined()
+    }
+
+    /// The message and the remedy of a wait or a problem.
+    static func advice(_ title: String, _ report: JSON) -> String {
+        let message = Table.printable(report["message"]?.string ?? "")
+        let remedy = Table.printable(report["remedy"]?.string ?? "")
+        return "\(title): \(message).\n  What to do: \(remedy).\n"
     }
 
     private static func table(ofNodes nodes: [JSON]) -> String {
@@ -167,7 +174,7 @@ enum TransferText {
                 "\(node["vnodes_to_get"]?.integer ?? 0)",
                 "\(node["vnodes_to_give"]?.integer ?? 0)",
                 isLeaving
-                    ? "leaving" + (isAway ? ", but unreachable: start or remove it" : "") : "",
+                    ? "leaving" + (isAway ? ", but unreachable" : "") : "",
             ])
         }
         return table.text

@@ -121,12 +121,14 @@ extension Coordination {
         ownWrites.insert(connection)
         return .wait(.ownWrite)
     }
-    /// A node whose clock is wrong coordinates nothing; other replicas may.
+
+    /// A node whose clock is wrong, or not yet compared, coordinates nothing; other replicas may.
     @inline(never)
     mutating func refuseForClock(_ request: Request, _ context: inout ShardContext) -> Step {
-        context.counters.clockRefusals += 1
+        if clockJudgement.isWrong { context.counters.clockRefusals += 1 }
         let text = "\(clockJudgement.defect ?? ""): it cannot coordinate requests"
-        replies.refuse(request, .error("CLOCK", .notDone, text), .clock, &context)
+        let code = clockJudgement.isWrong ? "CLOCK" : "TRYAGAIN"
+        replies.refuse(request, .error(code, .notDone, text), .clock, &context)
         return .done
     }
 
