@@ -18,8 +18,8 @@ public struct BackupSurvey {
 
     /// - Parameter reports: every current member's answer to a listing.
     /// - Parameter cluster: the id of their cluster.
-    /// - Parameter areSnapshots: each member removes those by itself, so one that half of its
-    ///   members no longer have is gone, and not incomplete.
+    /// - Parameter areSnapshots: each member removes those by itself, so a periodic one that half
+    ///   of its members no longer have is gone, and not incomplete.
     init(_ reports: [JSON], cluster: String, areSnapshots: Bool = false) {
         self.reports = reports
         let done = reports.filter { $0["state"] == "done" }
@@ -52,7 +52,9 @@ public struct BackupSurvey {
         catalog = BackupCatalog(
             ordered: BackupCatalog(all.map(\.part)).sets.filter { set in
                 let lacking = set.members.count { listed.contains($0) && set.part(of: $0) == nil }
-                return !areSnapshots || 2 * lacking < set.members.count
+                let isPeriodic =
+                    set.name?.hasPrefix(SnapshotRetention.Kind.periodic.rawValue) == true
+                return !areSnapshots || !isPeriodic || 2 * lacking < set.members.count
             })
     }
 

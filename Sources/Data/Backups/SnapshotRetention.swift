@@ -10,6 +10,8 @@ public enum SnapshotRetention {
 
     /// Up to this age, snapshots that are a minute apart all stay.
     private static let recentSeconds = 900
+    /// So do those of this many flushes.
+    private static let recentFlushesMax = 50
 
     /// Time is divided into spans that double with age, and the first snapshot of each kind in a
     /// span stays. So of a series of flushes, the snapshot from before all of them is kept. An
@@ -17,7 +19,7 @@ public enum SnapshotRetention {
     ///
     /// - Parameter parts: of one member, oldest first.
     public static func obsolete(_ parts: [BackupPart], now: Int, ageMax: Int) -> [BackupPart] {
-        var previous: [Kind: Int] = [:]
+        var (previous, flushCount) = ([Kind: Int](), 0)
         return parts.filter { part in
             let age = now - part.time
             guard age <= ageMax else { return true }
@@ -30,8 +32,11 @@ public enum SnapshotRetention {
             else { return false }
             let spanMax = max(1, age / (age < recentSeconds ? 16 : 4))
             let span = 1 << (Int.bitWidth - 1 - spanMax.leadingZeroBitCount)
-            return previous.updateValue(part.time, forKey: kind).map { $0 / span } == part.time
-                / span
+            let isFirst =
+                previous.updateValue(part.time, forKey: kind).map { $0 / span } != part.time / span
+            guard kind == .beforeFlush, age < recentSeconds else { return !isFirst }
+            flushCount += 1
+            return !isFirst && flushCount > recentFlushesMax
         }
     }
 }

@@ -61,8 +61,8 @@ public struct BackupReport: Sendable, Equatable {
     /// Each where it applies: `operation` (identifies the order), `done_bytes`, `total_bytes`,
     /// `cut`, `time`, `pause_ms`, `archived_chunks`, of a listing `concurrent_changes`, and of a
     /// restore `percent`, `keys_restored`, `keys_skipped`, `keys_left_out`, `keys_merged` and
-    /// `elements_added`, or in a dry run `keys_new`, `keys_equal`, `keys_differing` and
-    /// `elements_missing`.
+    /// `elements_added`, or in a dry run `keys_new`, `keys_equal`, `keys_differing`,
+    /// `keys_unmergeable` and `elements_missing`.
     public var figures: [String: Int] = [:]
     /// Each where it applies: of a restore `cluster`, `left_out`, `warnings`, `indexes_restored`
     /// and `definitions_missing`, of a listing `in_use`, and of a removal `versioned`.

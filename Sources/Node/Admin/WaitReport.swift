@@ -21,7 +21,7 @@ public struct WaitReport: Hashable, Sendable {
         public var isManual = false
         /// The quorums of keys whose keyspace sets none.
         public var quorums = Quorums()
-        /// The background rates and the rate of idle streams, as the settings show them.
+        /// The least rate of streams, the highest background rate, and the rate of idle streams, as the settings show them.
         public var rates: (min: String, max: String, idle: String)?
 
         public init() {}
@@ -181,9 +181,10 @@ extension WaitReport {
     private static func rateLimit(_ rates: (min: String, max: String, idle: String)) -> WaitReport {
         WaitReport(
             reason: .rateLimit, node: nil,
-            message: "streaming is limited to \(rates.idle) per second per node, and to between "
-                + "\(rates.min) and \(rates.max) while clients are served",
-            remedy: "raise 'stream-rate-max', or 'background-rate-max' and 'background-rate-min', "
+            message:
+                "streaming is limited to \(rates.idle) per second per node, and while clients are served to "
+                + "the background rate of up to \(rates.max), or else \(rates.min)",
+            remedy: "raise 'stream-rate-max', 'stream-rate-min' or 'background-rate-max' "
                 + "on each node with 'martletctl config set'")
     }
 

@@ -30,6 +30,7 @@ import Testing
             part("auto-", at: 4096), part("flush-", at: 4097), part("mine", at: 4098),
             part("flush-", at: 4099), part("mine too", at: 4100),
         ]
+        #expect(SnapshotRetention.obsolete(parts, now: 4900, ageMax: 86_400).isEmpty)
         #expect(SnapshotRetention.obsolete(parts, now: 9000, ageMax: 86_400) == [parts[3]])
         #expect(SnapshotRetention.obsolete(parts, now: 99_000, ageMax: 86_400) == parts)
     }

@@ -26,6 +26,16 @@ extension ClusterScenarios.CollectionScenarios {
         #expect(replies.dropFirst() == [both, .array([.bulk("b")]), both, both, .integer(2)])
     }
 
+    @Test func `a node that is no replica streams a large reply`() throws {
+        let cluster = try Cluster(nodes: 2, ["n": "1", "r": "1", "w": "1"])
+        let elements = (0..<3000).map { String(repeating: "x", count: 200) + "\($0)" }
+        _ = try cluster[0].connect().pipeline([["RPUSH", "list"] + elements])
+        for index in 0..<2 {
+            let replies = try cluster[index].connect().pipeline([["LRANGE", "list", "0", "-1"]])
+            #expect(replies == [.array(elements.map { .bulk($0) })])
+        }
+    }
+
     @Test func `collections outlive a node's absence, a restart, a join and a restore`() throws {
         let cluster = try Cluster(nodes: 3)
         try write("a", at: cluster[0])

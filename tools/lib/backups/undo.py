@@ -161,8 +161,8 @@ class Directories(Case):
         node.call("RPUSH", "a:list", "new")
 
         report = self.restore(node, location, "--prefix", "a:", "--dry-run", "--replace")
-        names = ["keys_new", "keys_equal", "keys_differing", "elements_missing"]
-        self.assertEqual([report[name] for name in names], [1, 1, 3, 100])
+        names = ["keys_new", "keys_equal", "keys_differing", "keys_unmergeable", "elements_missing"]
+        self.assertEqual([report[name] for name in names], [1, 1, 3, 1, 100])
         self.assertEqual(node.call("MGET", "a:gone", "a:changed"), [None, b"2"])
 
         node.martletctl("restore", location, "--prefix", "a:", "--to-prefix", "old:")
@@ -172,7 +172,7 @@ class Directories(Case):
 
         output = node.martletctl("restore", location, "--all", "--merge", status=1)
         self.assertIn("Added 100 elements to 1 existing key", output)
-        self.assertIn("key 'a:list': it differs", output)
+        self.assertIn("key 'a:list': it is a list", output)
         self.assertEqual([node.call("HLEN", "a:large"), node.call("GET", "a:changed")], [300, b"2"])
 
         node.call("FLUSHALL")

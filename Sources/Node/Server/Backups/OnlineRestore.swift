@@ -48,7 +48,7 @@ final class OnlineRestore {
         let choice = source.choice
         let figures =
             selection.isDryRun
-            ? ["keys_new", "keys_equal", "keys_differing", "elements_missing"]
+            ? ["keys_new", "keys_equal", "keys_differing", "keys_unmergeable", "elements_missing"]
             : ["keys_restored", "keys_skipped"]
                 + (selection.merges ? ["keys_merged", "elements_added"] : [])
         task.report {
@@ -182,9 +182,13 @@ final class OnlineRestore {
         case (.failed(let reason), _): note(.leftOut(reason), of: key)
         case (.new, true): count("keys_new")
         case (.equal, true): count("keys_equal")
-        case (.differing, true): count("keys_differing")
+        case (.differing, true):
+            count("keys_differing")
+            count("keys_unmergeable", comparison.isConflict ? 1 : 0)
         case (_, false) where comparison.isConflict:
-            note(.leftOut("it differs, and only hashes, sets and sorted sets are merged"), of: key)
+            note(
+                .leftOut("it is a list, stream or document that differs, or has another type now"),
+                of: key)
         case (_, false): count(comparison.missingCount > 0 ? "keys_merged" : "keys_skipped")
         }
     }

@@ -14,7 +14,7 @@ internal import Synchronization
 /// name), and for a piece of a file its name and its index. The response is the piece, or else the
 /// sizes of the files as JSON. The error code `CORRUPT` stands for corruption.
 final class PartServer: Sendable {
-    static let word = Array("martlet.part".utf8)
+    static let word = Array("martlet.backup-part".utf8)
     static let pieceSize = 256 << 10
     /// A restore reads nothing for as long as it writes a large key.
     private static let leaseNs: UInt64 = 600_000_000_000

@@ -69,7 +69,8 @@ final class RestoreSource {
         guard absent.isEmpty else {
             throw .corrupt(
                 reason:
-                    "\(defect); without \(absent.named), some keys lack a majority of their replicas"
+                    "\(defect); without \(absent.named), some keys lack a majority of their replicas; "
+                    + "an empty node can still '--restore' the rest with '--recover yes'"
             )
         }
         warnings.append(

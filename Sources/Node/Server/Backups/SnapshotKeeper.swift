@@ -45,12 +45,15 @@ final class SnapshotKeeper: Sendable {
 
     init(_ keeper: BackupKeeper) { self.keeper = keeper }
 
-    var isOn: Bool {
-        services.configuration.current.snapshotPeriodSeconds > 0
-            && services.reachability.current.topology.featureLevel >= .sixth
-    }
+    private var isWanted: Bool { services.configuration.current.snapshotPeriodSeconds > 0 }
+    var isOn: Bool { isWanted && services.reachability.current.topology.featureLevel >= .sixth }
 
     func start() {
+        if isWanted, !isOn {
+            services.log.warn(
+                "no snapshots are taken, not even before a flush, until the upgrade is finalized",
+                [:])
+        }
         _ = timer.submit { [self] in
             var lastFailure: String?
             while stopped.wait(timeoutMs: Self.tickMs) == nil {
@@ -105,14 +108,21 @@ final class SnapshotKeeper: Sendable {
     /// A flush is a remedy for a full disk, so it needs no snapshot that there is no room for.
     func takeBeforeFlush(done: @escaping @Sendable (Reply) -> Void) {
         let isQueued = taker.submit { [self] in
-            guard let (reason, lacksSpace) = take(.beforeFlush) else { return done(.ok) }
+            let epoch = services.reachability.current.topology.epoch
+            var failure = take(.beforeFlush)
+            // A member may have left meanwhile.
+            if failure != nil, services.reachability.current.topology.epoch != epoch {
+                failure = take(.beforeFlush)
+            }
+            guard let (reason, lacksSpace) = failure else { return done(.ok) }
             guard lacksSpace else {
                 return done(
                     .error(
                         "ERR", .notDone,
                         "nothing was flushed, because the snapshot before it has failed: "
                             + reason.printable
-                            + "; CONFIG SET snapshot-period 0 flushes without one"))
+                            + "; try again, or flush without one after CONFIG SET snapshot-period 0"
+                    ))
             }
             services.log.warn("flushing without a snapshot", ["reason": .text(reason)])
             done(.ok)

@@ -145,7 +145,7 @@ extension Reachability.State {
         known.isManual = configuration.rebalance == .manual
         known.quorums = configuration.quorums
         known.rates = (
-            shown("background-rate-min"), shown("background-rate-max"),
+            shown("stream-rate-min"), shown("background-rate-max"),
             configuration.shownIdleStreamRate
         )
         return WaitReport.all(in: topology, known)

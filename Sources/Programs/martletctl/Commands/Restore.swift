@@ -78,7 +78,8 @@ extension Subcommand {
                 "  new        \(count("keys_new")), which a restore writes",
                 "  equal      \(count("keys_equal"))",
                 "  differing  \(count("keys_differing")), which --replace overwrites; --merge adds "
-                    + Figures.plural(count("elements_missing"), "element") + " to them",
+                    + Figures.plural(count("elements_missing"), "element")
+                    + " to them, and leaves \(count("keys_unmergeable")) out",
             ]
         }
         if report["keys_merged"] != nil {
@@ -111,8 +112,9 @@ extension Subcommand {
             case "--prefix", "--cluster", "--to-prefix":
                 fields.append(JSON.Member(field, .string(try BackupWords.value(of: word, &words))))
             case "--database", "--to-database":
-                guard let number = Int(try BackupWords.value(of: word, &words)) else {
-                    throw .usage("'\(word)' needs a number")
+                guard let number = Int(try BackupWords.value(of: word, &words)), 0..<16 ~= number
+                else {
+                    throw .usage("'\(word)' needs a number from 0 to 15")
                 }
                 fields.append(JSON.Member(field, .integer(number)))
             default:
