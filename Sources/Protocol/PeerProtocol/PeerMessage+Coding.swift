@@ -56,13 +56,13 @@ extension PeerMessage {
         switch self {
         case .write(
             let id, let key, let wantsDurability, let record, let patienceMs, let wantsUncovered,
-            let usesReserve, let isChosen):
+            let usesReserve, let isChosen, let isSpare):
             Self.encode(Kind.write, id, patienceMs, key, into: &bytes)
             let size = UInt64(record.count)
             bytes.append(addingCapacity: 1 + UInt64.varintSizeMax) { out in
-                out.append(
+                let flags: UInt8 =
                     (wantsDurability ? 1 : 0) | (wantsUncovered ? 2 : 0) | (usesReserve ? 4 : 0)
-                        | (isChosen ? 8 : 0))
+                out.append(flags | (isChosen ? 8 : 0) | (isSpare ? 16 : 0))
                 out.appendVarint(size)
             }
             bytes.append(contentsOf: record)
@@ -285,12 +285,12 @@ extension PeerMessage {
             let patienceMs = try reader.readPatience()
             let key = try PeerKey(from: &reader)
             let flags = try reader.readByte()
-            guard flags < 16 else { throw .invalid("flags") }
+            guard flags < 32 else { throw .invalid("flags") }
             let record = try reader.readSized()
             self = .write(
                 id: id, key: key, wantsDurability: flags & 1 != 0, record: record,
                 patienceMs: patienceMs, wantsUncovered: flags & 2 != 0, usesReserve: flags & 4 != 0,
-                isChosen: flags & 8 != 0)
+                isChosen: flags & 8 != 0, isSpare: flags & 16 != 0)
         case Kind.hint:
             let target = try reader.readNode()
             let key = try PeerKey(from: &reader)

@@ -12,11 +12,12 @@ public enum PeerMessage: Sendable, Equatable {
     /// Merge this object; answer `wrote`, or, where the sender wants to hear of it and the result
     /// has more than it has sent, `wroteBeside`. With `usesReserve`, from feature level 4 on, a
     /// replica takes it even below its disk floor. `isChosen`, from level 6 on, says that its
-    /// version survives a power failure elsewhere.
+    /// version survives a power failure elsewhere, and `isSpare` that the other replicas suffice
+    /// for its quorum.
     case write(
         id: UInt64, key: PeerKey, wantsDurability: Bool, record: [UInt8],
         patienceMs: UInt32 = unlimitedPatienceMs, wantsUncovered: Bool = false,
-        usesReserve: Bool = false, isChosen: Bool = false)
+        usesReserve: Bool = false, isChosen: Bool = false, isSpare: Bool = false)
     /// Keep this object for `target`, which cannot be reached and is to get it later; answer
     /// `wrote`.
     case hint(
@@ -116,7 +117,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// The number under which an answer is awaited; nil for messages that want none.
     public var requestID: UInt64? {
         switch self {
-        case .write(let id, _, _, _, _, _, _, _), .check(let id, _, _, _, _),
+        case .write(let id, _, _, _, _, _, _, _, _), .check(let id, _, _, _, _),
             .forward(let id, _, _), .hint(let id, _, _, _, _), .handoff(let id, _),
             .tree(let id, _), .propose(let id, _, _), .inquiry(let id, _), .probe(let id, _),
             .lock(let id, _, _, _, _), .cellsWanted(let id, _, _), .intent(let id, _, _, _, _),
@@ -132,7 +133,7 @@ public enum PeerMessage: Sendable, Equatable {
     /// How long the sender waits for the answer, from the request's arrival on; 0: no longer.
     public var patienceMs: UInt32 {
         switch self {
-        case .write(_, _, _, _, let patienceMs, _, _, _), .check(_, _, _, let patienceMs, _),
+        case .write(_, _, _, _, let patienceMs, _, _, _, _), .check(_, _, _, let patienceMs, _),
             .lock(_, _, _, _, let patienceMs):
             patienceMs
         case .forward(_, let consistency, _): consistency.timeoutMs
@@ -154,11 +155,11 @@ public enum PeerMessage: Sendable, Equatable {
         switch self {
         case .write(
             let id, let key, let wantsDurability, let record, _, let wantsUncovered,
-            let usesReserve, let isChosen):
+            let usesReserve, let isChosen, let isSpare):
             return .write(
                 id: id, key: key, wantsDurability: wantsDurability, record: record,
                 patienceMs: left, wantsUncovered: wantsUncovered, usesReserve: usesReserve,
-                isChosen: isChosen)
+                isChosen: isChosen, isSpare: isSpare)
         case .check(let id, let key, let fingerprint, _, let sinceNs):
             return .check(
                 id: id, key: key, fingerprint: fingerprint, patienceMs: left, sinceNs: sinceNs)
@@ -212,6 +213,9 @@ public enum PeerMessage: Sendable, Equatable {
         case noReceipt = 14
         /// A transaction that is still running or being recovered has the key.
         case busy = 15
+        /// The replica is about to get the partition as a stream, and takes only the writes that
+        /// need it. From feature level 6 on.
+        case refilling = 16
     }
 }
 

@@ -324,7 +324,8 @@ extension PeerMessage {
         switch self {
         case .check: .check
         case .propose(_, _, let write): write.prepare == nil ? .decide : .prepare
-        case .write(_, let key, _, _, _, _, _, _) where ObjectKey(key).database != .system: .commit
+        case .write(_, let key, _, _, _, _, _, _, _) where ObjectKey(key).database != .system:
+            .commit
         default: nil
         }
     }

@@ -1,4 +1,5 @@
 import MartletAntiEntropy
+import MartletCommands
 import MartletControlPlane
 import MartletEssentials
 import MartletMembership
@@ -58,7 +59,12 @@ import Testing
         #expect(total(\.keysRepaired) == 0)
     }
 
-    @Test func `writes during a refill are not replaced`() {
+    @Test(arguments: [false, true])
+    func `writes during a refill wait unless their quorum needs it, and are not replaced`(
+        needsAll: Bool
+    ) {
+        var wanted = ConsistencyOverride()
+        if needsAll { wanted.quorums.w = .all }
         write(names)
         cluster.stop(3)
         cluster.wipe(3)
@@ -66,12 +72,16 @@ import Testing
         cluster.wait(msMax: 10_000, stepMs: 1) { total(\.keysStreamed) > 0 }
         let changed = stride(from: 0, to: names.count, by: 5).map { names[$0] }
         for name in changed {
-            cluster.submit("SET \(name) new EX 2000", at: 1)
+            cluster.submit("SET \(name) new EX 2000", at: 1, wanted)
             cluster.wait(ms: 1)
         }
         expectRefilled()
         #expect(total(\.filesStreamed) > 1)
-        #expect(total(\.keysRepaired) < changed.count)
+        #expect(total(\.hintsDelivered) == 0)
+        // The comparison brings what was refused after the stream had passed it.
+        #expect(
+            needsAll
+                ? total(\.keysRepaired) < 10 : (10..<changed.count).contains(total(\.keysRepaired)))
     }
 
     @Test func `a few missing keys need no stream`() {

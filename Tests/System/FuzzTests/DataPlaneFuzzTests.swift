@@ -98,7 +98,7 @@ private final class Victim {
     /// The message with the checksum of its record made right, so that damage reaches the object.
     private func resealed(_ message: PeerMessage) -> PeerMessage {
         switch message {
-        case .write(let id, let key, let wantsDurability, let record, let patienceMs, _, _, _):
+        case .write(let id, let key, let wantsDurability, let record, let patienceMs, _, _, _, _):
             .write(
                 id: id, key: key, wantsDurability: wantsDurability,
                 record: Format.object.seal(record), patienceMs: patienceMs)

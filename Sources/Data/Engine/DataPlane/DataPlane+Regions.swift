@@ -54,7 +54,7 @@ extension DataPlane {
 
     /// Whether the message is a write to another region for which no reply waits.
     public func isAsynchronous(_ message: PeerMessage, to node: NodeNumber) -> Bool {
-        guard case .write(let id, _, _, _, _, _, _, _) = message,
+        guard case .write(let id, _, _, _, _, _, _, _, _) = message,
             let entry = coordination.writes.remote[id]
         else { return false }
         return entry.wait == nil && entry.pending.contains(node)
@@ -100,7 +100,7 @@ extension PeerMessage {
     /// Whether it carries a key's data for a background job, such as the copy of a collection.
     public var isBackgroundCopy: Bool {
         if case .differs(let id, _) = self { return BackgroundRequestKind(of: id) != nil }
-        if case .write(let id, _, _, _, _, _, _, _) = self {
+        if case .write(let id, _, _, _, _, _, _, _, _) = self {
             return BackgroundRequestKind(of: id) != nil
         }
         return false

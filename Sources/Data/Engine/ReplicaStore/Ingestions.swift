@@ -104,6 +104,24 @@ extension ReplicaStore {
         resetIndexes(of: sealed, hadRecords: false, &context)
     }
 
+    /// Whether the key's partition is unverified and about to be refilled, so that writes to it
+    /// should wait.
+    ///
+    /// One key in a file's range sends the file to level 0, from where compactions rewrite it for
+    /// every level. The stream and the comparison after it bring what was refused.
+    func awaitsRefill(_ key: ObjectKey, _ context: ShardContext) -> Bool {
+        let partition = context.routing.partition(of: key)
+        guard context.routing.unverified.withholds(partition), context.routing.usesBallots else {
+            return false
+        }
+        return trees.whole.isSealed(partition)
+            || context.routing.unverified.awaitsFirstExchange(partition)
+                && trees.whole.estimate(of: partition).total.count == 0
+                && context.routing.primaries(of: partition).contains {
+                    $0 != context.routing.node && context.routing.canReach($0)
+                }
+    }
+
     /// A chunk has arrived for a partition that this node serves.
     mutating func watch(_ chunk: PackedRecords, of stream: UInt64, _ context: inout ShardContext) {
         let index = ingestions.index(of: stream)

@@ -102,7 +102,7 @@ extension EarlyMessages.Waiting {
 extension PeerMessage {
     fileprivate var payloadSize: Int {
         switch self {
-        case .write(_, _, _, let record, _, _, _, _), .hint(_, _, _, _, let record),
+        case .write(_, _, _, let record, _, _, _, _, _), .hint(_, _, _, _, let record),
             .intent(_, _, _, let record, _):
             record.count
         case .propose(_, _, let write):

@@ -41,7 +41,7 @@ extension Shard: PeerHost {
     ) {
         let position: Position
         switch message {
-        case .write(_, let key, _, _, _, _, _, _), .check(_, let key, _, _, _),
+        case .write(_, let key, _, _, _, _, _, _, _), .check(_, let key, _, _, _),
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
             .chosen(let key, _),
@@ -96,7 +96,7 @@ extension Shard: PeerHost {
         var lookup: Prefetch.Lookup?
         if case .propose(_, let key, _) = message {
             lookup = .write(Position(rawValue: key.position))
-        } else if case .write(_, let key, _, _, _, _, _, _) = message {
+        } else if case .write(_, let key, _, _, _, _, _, _, _) = message {
             lookup = .write(Position(rawValue: key.position))
         } else if case .check(_, let key, _, _, _) = message {
             lookup = .read(Position(rawValue: key.position))

@@ -589,7 +589,7 @@ extension PeerMessage {
     /// A forwarded command or a lock may rightly take long.
     fileprivate var isAnsweredSoon: Bool {
         switch self {
-        case .write(let id, _, _, _, _, _, _, _), .intent(let id, _, _, _, _): id != 0
+        case .write(let id, _, _, _, _, _, _, _, _), .intent(let id, _, _, _, _): id != 0
         case .check, .propose, .batch, .inquiry, .probe: true
         case .lock, .unlock, .chosen, .shown, .outbid, .cellsWanted, .hint, .handoff, .hintsWanted,
             .tree, .treeTold,

@@ -77,6 +77,7 @@ extension KeyDescription.UnknownReason {
         case .refused(.locked), .refused(.busy): "has locked the key"
         case .refused(.conflict), .refused(.merged), .refused(.fenced), .refused(.noReceipt):
             "has refused the request"
+        case .refused(.refilling): "is being refilled"
         case .refused(.leaving): "is shutting down"
         }
     }

@@ -75,7 +75,7 @@ extension PeerMessage {
     /// What the request is about, if that is one key.
     fileprivate var key: ObjectKey? {
         switch self {
-        case .write(_, let key, _, _, _, _, _, _), .check(_, let key, _, _, _),
+        case .write(_, let key, _, _, _, _, _, _, _), .check(_, let key, _, _, _),
             .hint(_, _, let key, _, _), .propose(_, let key, _),
             .lock(_, let key, _, _, _):
             return ObjectKey(key)

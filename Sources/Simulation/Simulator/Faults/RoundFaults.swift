@@ -41,7 +41,8 @@ final class RoundFaults: Workload {
                 (.recovery, .propose):
                 true
             case (.prepare, _): message.preparedID != nil
-            case (.commit, .write(_, let key, _, _, _, _, _, _)): ObjectKey(key).database != .system
+            case (.commit, .write(_, let key, _, _, _, _, _, _, _)):
+                ObjectKey(key).database != .system
             default: false
             }
         }

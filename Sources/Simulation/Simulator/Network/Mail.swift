@@ -231,7 +231,7 @@ struct Mail {
     func shard(of request: PeerMessage, at index: Int) -> Int {
         let sharding = cluster.sharding(of: index)
         switch request {
-        case .write(_, let key, _, _, _, _, _, _), .check(_, let key, _, _, _),
+        case .write(_, let key, _, _, _, _, _, _, _), .check(_, let key, _, _, _),
             .hint(_, _, let key, _, _),
             .hintsWanted(_, let key), .lock(_, let key, _, _, _), .unlock(_, let key),
             .chosen(let key, _),

@@ -59,7 +59,7 @@ extension NodeLoop {
         if !stores.isEmpty || writes > 0 {
             // By request ID: a recovery may commit a write again in the same event.
             var resent = Set<UInt64>()
-            for case .send(_, .write(let id, let name, _, _, _, _, _, _), _, _, _) in effects {
+            for case .send(_, .write(let id, let name, _, _, _, _, _, _, _), _, _, _) in effects {
                 let key = ObjectKey(name)
                 if key.mayBeStaged, !stores.contains(where: { $0.key == key }) { resent.insert(id) }
             }
@@ -131,7 +131,7 @@ extension NodeLoop {
             case .write(.put(.hints, let name, let value)):
                 key = try? HintRecord.parseKey(name)
                 record = (try? HintRecord.parseValue(value))?.record ?? []
-            case .send(_, .write(_, let peerKey, _, let sent, _, _, _, _), _, _, _),
+            case .send(_, .write(_, let peerKey, _, let sent, _, _, _, _, _), _, _, _),
                 .send(_, .hint(_, _, let peerKey, _, let sent), _, _, _):
                 (key, record) = (ObjectKey(peerKey), sent)
             default: continue

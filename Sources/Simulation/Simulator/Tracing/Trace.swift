@@ -88,7 +88,7 @@ struct Trace {
 
     private mutating func text(_ message: PeerMessage) -> String {
         switch message {
-        case .write(let id, let key, let wantsDurability, let record, _, _, _, _):
+        case .write(let id, let key, let wantsDurability, let record, _, _, _, _, _):
             keys[id] = key.bytes
             let object = names.text(record: record, key: key.bytes)
             let repair = MaintenanceStatus.isRepair(write: id) ? "repair" : "write"

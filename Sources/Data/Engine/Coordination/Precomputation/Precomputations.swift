@@ -250,7 +250,7 @@ extension PeerMessage {
     /// The key of a request that relies on arriving after the key's earlier writes.
     fileprivate var orderedKey: PeerKey? {
         switch self {
-        case .write(_, let key, _, _, _, _, _, _), .check(_, let key, _, _, _),
+        case .write(_, let key, _, _, _, _, _, _, _), .check(_, let key, _, _, _),
             .lock(_, let key, _, _, _), .unlock(_, let key), .chosen(let key, _),
             .intent(_, let key, _, _, _),
             .propose(_, let key, _):
@@ -268,7 +268,7 @@ extension PeerMessage {
     /// The record of a write or a proposal, if it has more bytes.
     @inline(__always)
     func write(largerThan size: Int) -> (key: ObjectKey, record: [UInt8])? {
-        if case .write(_, let key, _, let record, _, _, _, _) = self, record.count > size {
+        if case .write(_, let key, _, let record, _, _, _, _, _) = self, record.count > size {
             return (ObjectKey(key), record)
         }
         guard case .propose(_, let key, let write) = self, write.record.count > size,

@@ -121,7 +121,9 @@ struct QuorumWrites: Sendable {
             context.remainingMs(until: round.deadlineNs), round.wantsReports
         )
         let (wantsDurability, pins) = (round.quorum.wantsDurability, round.recipients.handle != nil)
-        let (usesReserve, isChosen) = (round.usesReserve, round.isChosen)
+        let (usesReserve, isChosen, spare) = (
+            round.usesReserve, round.isChosen, round.sparePlaces(context)
+        )
         let id = insert(consume round, context)
         if let handle { lastWrites.note(id, of: handle, isAwaited: pins, &store) }
         // A primary's messages wait for its batch. A fallback's need not: it never continues from a
@@ -140,7 +142,7 @@ struct QuorumWrites: Sendable {
                 id: id, key: key, wantsDurability: wantsDurability, record: record,
                 patienceMs: timeoutMs,
                 wantsUncovered: wantsReports && place < replicas.primaries,
-                usesReserve: usesReserve, isChosen: isChosen)
+                usesReserve: usesReserve, isChosen: isChosen, isSpare: spare.contains(place))
             context.send(
                 message, to: replicas.nodes[place], about: replicas, after: hold,
                 isDeferrable: isDeferrable)
@@ -176,9 +178,14 @@ struct QuorumWrites: Sendable {
     }
 
     /// Sends the record to a replica that the round still awaits.
-    mutating func resend(_ id: UInt64, to node: NodeNumber, _ context: inout ShardContext) {
+    mutating func resend(
+        _ id: UInt64, to node: NodeNumber, insists: Bool = false, _ context: inout ShardContext
+    ) {
         guard let round = rounds[id], round.awaits(node) else { return }
-        let message = round.message(id: id, timeoutMs: context.remainingMs(until: round.deadlineNs))
+        let isSpare =
+            !insists && round.place(of: node).map(round.sparePlaces(context).contains) == true
+        let message = round.message(
+            id: id, timeoutMs: context.remainingMs(until: round.deadlineNs), isSpare: isSpare)
         context.send(message, to: node, about: round.replicas, after: context.batches.holdForStores)
     }
 
@@ -478,6 +485,14 @@ struct QuorumWrites: Sendable {
         }
         // A late response.
         guard let round = rounds[id], let place = round.place(of: node) else { return }
+        if refusal == .refilling {
+            // It needs no hint, since it is compared with the others afterwards.
+            var without = round.quorum
+            if case .reject = without.apply(.failed(place)) {
+                return resend(id, to: node, insists: true, &context)
+            }
+            return apply(.failed(place), to: id, &replies, &store, &context)
+        }
         guard isNoReplica, round.replicas.primaries..<round.replicas.holders ~= place else {
             return replace(place, of: id, &replies, &store, &context)
         }

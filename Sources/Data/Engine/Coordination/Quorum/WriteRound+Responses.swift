@@ -8,10 +8,27 @@ internal import MartletReplication
 extension WriteRound {
     typealias Progress = (outcome: WriteQuorum.Effect, isHeld: Bool, isSettled: Bool)
 
-    func message(id: UInt64, timeoutMs: UInt32) -> PeerMessage {
+    func message(id: UInt64, timeoutMs: UInt32, isSpare: Bool = false) -> PeerMessage {
         .write(
             id: id, key: PeerKey(key), wantsDurability: quorum.wantsDurability, record: record,
-            patienceMs: timeoutMs, usesReserve: usesReserve, isChosen: isChosen)
+            patienceMs: timeoutMs, usesReserve: usesReserve, isChosen: isChosen, isSpare: isSpare)
+    }
+
+    /// The primaries that the quorum can do without, each by itself: see
+    /// `ReplicaStore.awaitsRefill`.
+    @inline(__always)
+    func sparePlaces(_ context: borrowing ShardContext) -> PlaceSet {
+        guard context.routing.usesBallots, replicas.holders == replicas.primaries else {
+            return PlaceSet()
+        }
+        var serving = PlaceSet()
+        for place in 0..<replicas.primaries
+        where context.routing.fitness(of: replicas.nodes[place]) == .serving {
+            serving.insert(place)
+        }
+        let (all, requirement) = (PlaceSet(first: replicas.primaries), quorum.requirement)
+        let surplus = serving.count - max(requirement.w, requirement.pw, requirement.dw)
+        return surplus > 0 ? all : surplus == 0 ? all.subtracting(serving) : PlaceSet()
     }
 
     @inline(__always)

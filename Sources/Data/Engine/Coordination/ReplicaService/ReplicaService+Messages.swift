@@ -43,8 +43,12 @@ extension ReplicaService {
             return (.proposal(.init(link: link, id: id, node: node, write: write)), request)
         case .write(
             let id, let key, let wantsDurability, let record, let timeoutMs, let wantsUncovered,
-            let usesReserve, let isChosen):
+            let usesReserve, let isChosen, let isSpare):
             let request = request(id, key, timeoutMs)
+            if isSpare, store.awaitsRefill(request.key, context) {
+                context.refuse(id, .refilling, link)
+                return nil
+            }
             // What lies beside the write here may have been purged long ago.
             let reports =
                 wantsUncovered

@@ -80,6 +80,17 @@ struct HandoffReceiver: MaintenanceJob {
         guard chunks.count < Self.chunksMax, bytes < Self.bytesMax else {
             return respond(to: handoff, .refused(id: handoff.id, .overloaded), &context)
         }
+        // They are all of one partition.
+        if handoff.isHint, let first = handoff.entries.first,
+            store.awaitsRefill(ObjectKey(first.key), context)
+        {
+            let refused = handoff.entries.indices.map {
+                HandoffRefusal(index: $0, reason: .refilling)
+            }
+            return respond(
+                to: handoff, .handedOver(id: handoff.id, windowBytes: 0, refused: refused), &context
+            )
+        }
         bytes += handoff.bytes
         waiting.append(chunks.insert(handoff))
         mergeWaiting(&store, &context)

@@ -222,7 +222,7 @@ extension PeerMessage {
     /// The ID and ring position of a request that reads or changes a replica's data.
     fileprivate var exchangedData: (id: UInt64, position: UInt64)? {
         switch self {
-        case .write(let id, let key, _, _, _, _, _, _), .check(let id, let key, _, _, _),
+        case .write(let id, let key, _, _, _, _, _, _, _), .check(let id, let key, _, _, _),
             .lock(let id, let key, _, _, _), .cellsWanted(let id, let key, _),
             .propose(let id, let key, _), .inquiry(let id, let key):
             (id, key.position)

@@ -9,7 +9,7 @@ internal import MartletRecords
 /// once the node has the cluster's current topology and has been found equal to the partition's
 /// current replicas.
 ///
-/// Until then the node stores the writes it is sent, and they count towards `w`. It answers no
+/// Until then the node stores the writes that need it, and they count towards `w`. It answers no
 /// reads, coordinates nothing, takes no part in tombstone GC and is not a source for streaming. It
 /// also cannot report values that an overwrite has not seen; timestamps order those as they order
 /// any concurrent values.
@@ -39,6 +39,8 @@ struct UnverifiedPartitions: Sendable {
         /// Whether its log has yet to be recovered from all other replicas.
         var awaitsLog: Bool
         var isUndecided = false
+        /// Whether any comparison has ended.
+        var wasExchanged = false
     }
 
     private var states: [PartitionID: State] = [:]
@@ -62,6 +64,11 @@ struct UnverifiedPartitions: Sendable {
     /// Whether the partition is unverified although the directory is trusted.
     func hasOnlyMissedPurge(_ partition: PartitionID) -> Bool { states[partition]?.source != nil }
 
+    /// Whether the partition is unverified, and it is not known yet what it lacks.
+    func awaitsFirstExchange(_ partition: PartitionID) -> Bool {
+        states[partition]?.wasExchanged == false
+    }
+
     /// - Parameter source: the one replica to compare with; nil for all.
     mutating func open(_ partition: PartitionID, source: NodeNumber? = nil) {
         states[partition] = State(source: source, awaitsLog: source == nil || awaitsLog(partition))
@@ -83,6 +90,7 @@ struct UnverifiedPartitions: Sendable {
     mutating func split(_ split: Split) { states = split.copyToParts(states) }
 
     mutating func noteEqual(_ node: NodeNumber, _ partition: PartitionID) {
+        states[partition]?.wasExchanged = true
         guard states[partition]?.compared.contains(node) == false else { return }
         states[partition]?.compared.append(node)
     }
@@ -90,6 +98,7 @@ struct UnverifiedPartitions: Sendable {
     /// An exchange has fetched the keys that only `node` had. That is enough after a missed purge,
     /// and it happens even where constant writes keep two replicas from ever looking equal.
     mutating func noteRepaired(by node: NodeNumber, _ partition: PartitionID) {
+        states[partition]?.wasExchanged = true
         if states[partition]?.source == node { noteEqual(node, partition) }
     }
 

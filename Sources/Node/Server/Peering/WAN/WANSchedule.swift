@@ -66,7 +66,7 @@ final class SharedWANSchedule: Sendable {
 extension PeerMessage {
     /// The bytes of the key's data that it carries.
     var recordSize: Int {
-        if case .write(_, _, _, let record, _, _, _, _) = self { return record.count }
+        if case .write(_, _, _, let record, _, _, _, _, _) = self { return record.count }
         if case .propose(_, _, let write) = self { return write.record.count }
         if case .differs(_, let record) = self { return record.count }
         return 0
