@@ -4,6 +4,118 @@
 # are the admin ports of all its nodes. `critical` means that requests fail or data is at risk now;
 # `warning` needs attention within a working day.
 groups:
+  # The nodes find these problems themselves, and supply the severity and the remedy as labels.
+  # `martletctl status` and the dashboard show the same ones, in more detail.
+  - name: martlet-problems
+    rules:
+      - alert: MartletPartitionsUnavailable
+        expr: martlet_problems{kind="unavailable"}
+        for: 1m
+        annotations:
+          summary: "Partitions lack a quorum as seen from {{ $labels.instance }}"
+          description: &remedy "What to do: {{ $labels.remedy }}."
+      - alert: MartletRegionUnreachable
+        expr: count by (job, kind, severity, remedy) (martlet_problems{kind="region"})
+        for: 1m
+        annotations:
+          summary: "A region of {{ $labels.job }} is unreachable from {{ $value }} nodes"
+          description: *remedy
+      - alert: MartletPeerUnreachable
+        expr: count by (job, kind, severity, remedy) (martlet_problems{kind=~"down|refused|unreachable"})
+        for: 5m
+        annotations:
+          summary: "Members of {{ $labels.job }} are unreachable from {{ $value }} nodes"
+          description: *remedy
+      - alert: MartletClockSkew
+        expr: martlet_problems{kind="clock"}
+        annotations:
+          summary: "Martlet node {{ $labels.instance }} rejects commands because its clock is wrong"
+          description: *remedy
+      - alert: MartletDiskFull
+        expr: martlet_problems{kind="disk"}
+        annotations:
+          summary: "Martlet node {{ $labels.instance }} rejects writes because its disk is full"
+          description: *remedy
+      - alert: MartletNodeNotReady
+        expr: martlet_problems{kind="unready"}
+        for: 5m
+        annotations:
+          summary: "Martlet node {{ $labels.instance }} is not ready"
+          description: *remedy
+      - alert: MartletPartitionLogStuck
+        expr: martlet_problems{kind="logs"}
+        for: 1m
+        annotations:
+          summary: "Partition logs on {{ $labels.instance }} make no progress"
+          description: *remedy
+      - alert: MartletCertificateExpiryImminent
+        expr: martlet_problems{kind="certificate_expiry"}
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }} expires within 7 days"
+          description: *remedy
+      - alert: MartletNoLeader
+        expr: count by (job, kind, severity, remedy) (martlet_problems{kind="leader"})
+        for: 5m
+        annotations:
+          summary: "{{ $value }} nodes of {{ $labels.job }} know of no leader"
+          description: *remedy
+      - alert: MartletAtomicityFallback
+        expr: martlet_problems{kind="atomicity"}
+        annotations:
+          summary: "Requests on {{ $labels.instance }} were not atomic"
+          description: *remedy
+      - alert: MartletRegionLagging
+        expr: count by (job, kind, severity, remedy) (martlet_problems{kind="region_lag"})
+        for: 2m
+        annotations:
+          summary: "A region of {{ $labels.job }} is over a minute behind"
+          description: *remedy
+      - alert: MartletHintsOld
+        expr: martlet_problems{kind="hints_old"}
+        for: 5m
+        annotations:
+          summary: "Hints on {{ $labels.instance }} have waited for over an hour"
+          description: *remedy
+      - alert: MartletHintsDropped
+        expr: martlet_problems{kind="hints_dropped"}
+        annotations:
+          summary: "Martlet node {{ $labels.instance }} has dropped hints"
+          description: *remedy
+      - alert: MartletRepairOverdue
+        expr: martlet_problems{kind="repair"}
+        for: 5m
+        annotations:
+          summary: "Anti-entropy on {{ $labels.instance }} is overdue"
+          description: *remedy
+      - alert: MartletTombstonesOld
+        expr: martlet_problems{kind="tombstones"}
+        for: 5m
+        annotations:
+          summary: "Tombstones on {{ $labels.instance }} have not been purged for over a day"
+          description: *remedy
+      - alert: MartletBackupOverdue
+        expr: count by (job, kind, severity, remedy) (martlet_problems{kind="backup"})
+        for: 30m
+        annotations:
+          summary: "{{ $value }} nodes of {{ $labels.job }} have no backup from the last two backup periods"
+          description: *remedy
+      - alert: MartletCertificateExpiring
+        expr: martlet_problems{kind="certificate"}
+        annotations:
+          summary: "A TLS certificate of {{ $labels.instance }} expires within 30 days"
+          description: *remedy
+      # Every problem that no other rule has taken up, such as too few replicas or a waiting plan.
+      - alert: MartletProblem
+        expr: >-
+          count by (job, kind, severity, remedy) (martlet_problems{severity!="notice"})
+          unless on (job, kind) ALERTS{alertname!="MartletProblem"}
+        for: 5m
+        annotations:
+          summary: "{{ $labels.job }} has the problem '{{ $labels.kind }}': see martletctl status"
+          description: *remedy
+
+  # The remaining rules need what no node has: a history, or a view from outside. The label `kind`
+  # names the problem that a rule takes up.
   - name: martlet-availability
     rules:
       - alert: MartletNodeDown
@@ -13,34 +125,8 @@ groups:
         annotations:
           summary: "Martlet node {{ $labels.instance }} cannot be scraped"
           description: >-
-            Start the node. If its data is lost for good, remove it with `martletctl forget`.
-      - alert: MartletNodeNotReady
-        expr: martlet_ready == 0
-        for: 5m
-        labels: {severity: critical}
-        annotations:
-          summary: "Martlet node {{ $labels.instance }} is not ready"
-          description: GET /ready on its admin port gives the reason.
-      - alert: MartletPartitionsUnavailable
-        expr: martlet_partitions_unavailable > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $value }} partitions lack a quorum as seen from {{ $labels.instance }}"
-          description: Requests for their keys can fail. Bring the missing nodes back.
-      - alert: MartletPeerUnreachable
-        expr: count by (job, node) (martlet_peer_reachable == 0)
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Martlet node {{ $labels.node }} is unreachable from {{ $value }} other nodes"
-          description: If its process runs, check the network between the peer ports.
-      - alert: MartletAtomicityFallback
-        expr: increase(martlet_atomicity_fallbacks_total[10m]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "Transactions on {{ $labels.instance }} were not atomic: {{ $labels.reason }}"
-          description: To have them refused instead, give their keyspace `atomicity=strict`.
+            Start the node. If its data is lost for good, `martletctl forget --plan NODE` shows what
+            removing it would lose.
       - alert: MartletTransactionsInDoubt
         expr: martlet_transactions_in_doubt > 0
         for: 2m
@@ -48,13 +134,6 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot learn the outcome of {{ $value }} transactions"
           description: Their strict keys are blocked. Bring the missing nodes back.
-      - alert: MartletNoLeader
-        expr: max by (job) (martlet_consensus_leader) == 0
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Martlet cluster {{ $labels.job }} has no leader"
-          description: The topology cannot change until a majority of the voters is reachable.
       - alert: MartletNodeCrashed
         expr: increase(martlet_unclean_starts_total[30m]) > 0
         labels: {severity: warning}
@@ -64,23 +143,6 @@ groups:
 
   - name: martlet-regions
     rules:
-      - alert: MartletRegionUnreachable
-        expr: count by (job, region) (martlet_region_members_reachable == 0)
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "Region {{ $labels.region }} is unreachable from {{ $value }} nodes"
-          description: >-
-            Check the WAN. If the region is lost for good, run `martletctl region forget`.
-      - alert: MartletRegionLagging
-        expr: max by (job, region) (martlet_region_lag_seconds) > 60
-        for: 2m
-        labels: {severity: warning}
-        annotations:
-          summary: "Region {{ $labels.region }} is {{ $value | humanizeDuration }} behind"
-          description: >-
-            It serves stale data, and these writes would be lost with the region that made them.
-            Check its nodes, the WAN and `wan-rate-max`.
       - alert: MartletScopeChangeStalled
         expr: max by (job) (martlet_scope_change_in_progress) == 1
         for: 1h
@@ -98,7 +160,7 @@ groups:
             code=~"CLOCK|CLUSTERDOWN|DISKFULL|NOQUORUM|OVERLOADED|TRYAGAIN"}[5m]))
           / sum by (job) (rate(martlet_commands_total[5m])) > 0.01
         for: 5m
-        labels: {severity: critical}
+        labels: {severity: critical, kind: errors}
         annotations:
           summary: "{{ $value | humanizePercentage }} of requests to {{ $labels.job }} fail"
           description: The Errors chart on the admin page shows the error codes.
@@ -115,7 +177,7 @@ groups:
       - alert: MartletLoadShedding
         expr: sum by (job, instance) (rate(martlet_overload_refusals_total[2m])) > 0
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, kind: overload}
         annotations:
           summary: "Martlet node {{ $labels.instance }} rejects requests because it is overloaded"
           description: Reduce the load or add nodes.
@@ -125,21 +187,9 @@ groups:
         annotations:
           summary: "Martlet node {{ $labels.instance }} has reached maxclients"
           description: Look for a connection leak, or raise `maxclients` and the open file limit.
-      - alert: MartletClockSkew
-        expr: increase(martlet_clock_refusals_total[10m]) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "Martlet node {{ $labels.instance }} rejects commands because its clock is wrong"
-          description: Check time synchronization on that machine.
 
   - name: martlet-storage
     rules:
-      - alert: MartletDiskFull
-        expr: martlet_disk_state > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "Martlet node {{ $labels.instance }} rejects writes because its disk is full"
-          description: Free some space or enlarge the disk. Writes resume by themselves.
       # Writes stop at the floor, which is about 1.4 times 'memory', and not at zero.
       - alert: MartletDiskNearFloor
         expr: >-
@@ -148,7 +198,7 @@ groups:
           or (martlet_disk_free_bytes < martlet_disk_floor_bytes + 0.3 * martlet_disk_size_bytes
             and predict_linear(martlet_disk_free_bytes[6h], 86400) < martlet_disk_floor_bytes)
         for: 5m
-        labels: {severity: warning}
+        labels: {severity: warning, kind: disk_filling}
         annotations:
           summary: "Writes on {{ $labels.instance }} will stop soon: {{ $value | humanize1024 }}B are free"
           description: They stop at martlet_disk_floor_bytes. Free some space, enlarge the disk or add nodes.
@@ -158,13 +208,13 @@ groups:
           or (martlet_disk_free_bytes / martlet_disk_size_bytes < 0.3
             and predict_linear(martlet_disk_free_bytes[6h], 86400) < 0)
         for: 30m
-        labels: {severity: warning}
+        labels: {severity: warning, kind: disk_filling}
         annotations:
           summary: "The disk of {{ $labels.instance }} has {{ $value | humanizePercentage }} free"
           description: It is nearly full, or will be within a day. Free some space or add nodes.
       - alert: MartletDataCorruption
         expr: martlet_storage_damaged == 1 or increase(martlet_corrupt_records_total[1h]) > 0
-        labels: {severity: critical}
+        labels: {severity: critical, kind: corruption}
         annotations:
           summary: "Martlet node {{ $labels.instance }} has read corrupt data"
           description: Other replicas supply the affected keys. Check the disk, and replace it if it fails.
@@ -184,45 +234,6 @@ groups:
 
   - name: martlet-replication
     rules:
-      - alert: MartletHintsOld
-        expr: max by (job, node) (martlet_hint_age_seconds) > 3600
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Hints for node {{ $labels.node }} have waited for {{ $value | humanizeDuration }}"
-          description: The node misses these writes. `martletctl hints` shows the state of delivery.
-      - alert: MartletHintsDropped
-        expr: increase(martlet_hints_dropped_total[1h]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "Martlet node {{ $labels.instance }} has dropped hints"
-          description: >-
-            They exceeded `hint-bytes-max` or `hint-age-max`, or were unreadable. Anti-entropy
-            repairs the affected partitions from the other replicas.
-      # Keep the threshold above three times `anti-entropy-period`.
-      - alert: MartletRepairOverdue
-        expr: max by (job, instance) (martlet_anti_entropy_age_seconds) > 3600
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Anti-entropy on {{ $labels.instance }} is {{ $value | humanizeDuration }} behind"
-          description: Replicas may differ. `martletctl repair` shows what it waits for.
-      - alert: MartletTombstonesOld
-        expr: martlet_tombstones_age_seconds > 86400
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "Tombstones on {{ $labels.instance }} have not been purged for over a day"
-          description: Deleted keys still take space. `martletctl repair` shows what the purge waits for.
-      - alert: MartletPartitionLogStuck
-        expr: sum by (job, instance) (martlet_logs_stuck) > 0
-        for: 1m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $value }} partition logs on {{ $labels.instance }} make no progress"
-          description: >-
-            Commands on their linearizable keys may fail. `martletctl status` names the partitions.
-            Check that their replicas are up, have disk space and report no corruption.
       # Every step of a partition's move makes a new epoch.
       - alert: MartletRebalanceStalled
         expr: >-
@@ -243,24 +254,3 @@ groups:
         annotations:
           summary: "Nodes of {{ $labels.job }} have run different builds for a day"
           description: Finish the upgrade or roll it back.
-      - alert: MartletBackupOverdue
-        expr: >-
-          max by (job) (martlet_backup_period_seconds) > 0 unless
-          min by (job) (martlet_backup_age_seconds) <= 2 * max by (job) (martlet_backup_period_seconds)
-        for: 30m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.job }} has no backup from the last two backup periods"
-          description: The nodes log why a scheduled backup has failed.
-      - alert: MartletCertificateExpiring
-        expr: martlet_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
-        labels: {severity: warning}
-        annotations:
-          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 30 days"
-          description: Replace the file. The node reloads it without a restart.
-      - alert: MartletCertificateExpiryImminent
-        expr: martlet_tls_certificate_expiry_timestamp_seconds - time() < 7 * 86400
-        labels: {severity: critical}
-        annotations:
-          summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires within 7 days"
-          description: TLS connections fail once it has expired. Replace the file now.

@@ -9,42 +9,14 @@ tests:
         values: 1x19 0
       - series: 'up{job="martlet-bad"}'
         values: 0x20
-      - series: 'martlet_region_members_reachable{job="martlet-good", region="us"}'
-        values: 3x70
-      - series: 'martlet_region_members_reachable{job="martlet-bad", region="us"}'
-        values: 0x70
-      - series: 'martlet_region_lag_seconds{job="martlet-good", region="us"}'
-        values: 0.08x70
-      - series: 'martlet_region_lag_seconds{job="martlet-bad", region="us"}'
-        values: 0+60x70
       - series: 'martlet_scope_change_in_progress{job="martlet-good"}'
         values: 0x60 1x10
       - series: 'martlet_scope_change_in_progress{job="martlet-bad"}'
         values: 1x70
-      - series: 'martlet_atomicity_fallbacks_total{job="martlet-good", reason="no_quorum"}'
-        values: 3x20
-      - series: 'martlet_atomicity_fallbacks_total{job="martlet-bad", reason="no_quorum"}'
-        values: 0+1x20
       - series: 'martlet_transactions_in_doubt{job="martlet-good"}'
         values: 0x19 1
       - series: 'martlet_transactions_in_doubt{job="martlet-bad"}'
         values: 1x20
-      - series: 'martlet_ready{job="martlet-good"}'
-        values: 1x17 0x2
-      - series: 'martlet_ready{job="martlet-bad"}'
-        values: 0x20
-      - series: 'martlet_partitions_unavailable{job="martlet-good"}'
-        values: 0x20
-      - series: 'martlet_partitions_unavailable{job="martlet-bad"}'
-        values: 4x20
-      - series: 'martlet_peer_reachable{job="martlet-good", node="2"}'
-        values: 1x20
-      - series: 'martlet_peer_reachable{job="martlet-bad", node="2"}'
-        values: 0x20
-      - series: 'martlet_consensus_leader{job="martlet-good"}'
-        values: 2x20
-      - series: 'martlet_consensus_leader{job="martlet-bad"}'
-        values: 0x20
       - series: 'martlet_unclean_starts_total{job="martlet-good"}'
         values: 1x20
       - series: 'martlet_unclean_starts_total{job="martlet-bad"}'
@@ -79,14 +51,6 @@ tests:
         values: 7x20
       - series: 'martlet_client_rejections_total{job="martlet-bad"}'
         values: 0+1x20
-      - series: 'martlet_clock_refusals_total{job="martlet-good"}'
-        values: 7x20
-      - series: 'martlet_clock_refusals_total{job="martlet-bad"}'
-        values: 0+1x20
-      - series: 'martlet_disk_state{job="martlet-good"}'
-        values: 0x20
-      - series: 'martlet_disk_state{job="martlet-bad"}'
-        values: 1x20
       - series: 'martlet_disk_size_bytes{job="martlet-good"}'
         values: 1000x40
       - series: 'martlet_disk_size_bytes{job="martlet-bad"}'
@@ -115,26 +79,6 @@ tests:
         values: 0x11 1 0x7
       - series: 'martlet_storage_writes_stopped{job="martlet-bad"}'
         values: 1x20
-      - series: 'martlet_hint_age_seconds{job="martlet-good", node="2"}'
-        values: 0+60x20
-      - series: 'martlet_hint_age_seconds{job="martlet-bad", node="2"}'
-        values: 3600+60x20
-      - series: 'martlet_hints_dropped_total{job="martlet-good"}'
-        values: 7x20
-      - series: 'martlet_hints_dropped_total{job="martlet-bad"}'
-        values: 0+1x20
-      - series: 'martlet_anti_entropy_age_seconds{job="martlet-good", node="2"}'
-        values: 300x20
-      - series: 'martlet_anti_entropy_age_seconds{job="martlet-bad", node="2"}'
-        values: 3600+60x20
-      - series: 'martlet_tombstones_age_seconds{job="martlet-good"}'
-        values: 300x20
-      - series: 'martlet_tombstones_age_seconds{job="martlet-bad"}'
-        values: 86400+60x20
-      - series: 'martlet_logs_stuck{job="martlet-good", shard="0"}'
-        values: 0x19 1
-      - series: 'martlet_logs_stuck{job="martlet-bad", shard="0"}'
-        values: 0x15 1x5
       - series: 'martlet_partitions_moving{job="martlet-good"}'
         values: 2x70
       - series: 'martlet_partitions_moving{job="martlet-bad"}'
@@ -143,14 +87,6 @@ tests:
         values: 5+1x70
       - series: 'martlet_topology_epoch{job="martlet-bad"}'
         values: 5x70
-      - series: 'martlet_backup_period_seconds{job="martlet-good"}'
-        values: 900x70
-      - series: 'martlet_backup_period_seconds{job="martlet-bad"}'
-        values: 900x70
-      - series: 'martlet_backup_age_seconds{job="martlet-good"}'
-        values: 1000x70
-      - series: 'martlet_backup_age_seconds{job="martlet-bad"}'
-        values: 1000+60x70
       - series: 'martlet_build_info{job="martlet-good", commit="a"}'
         values: 1x20
       - series: 'martlet_build_info{job="martlet-bad", commit="a"}'
@@ -159,11 +95,58 @@ tests:
         values: 1x5
       - series: 'martlet_build_info{job="martlet-bad", commit="b"}'
         values: 1x20
-      - series: 'martlet_tls_certificate_expiry_timestamp_seconds{job="martlet-good", certificate="node"}'
-        values: 3000000x20
-      - series: 'martlet_tls_certificate_expiry_timestamp_seconds{job="martlet-bad", certificate="node"}'
-        values: 600000x20
+      - series: 'martlet_problems{job="martlet-bad", kind="unavailable", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="region", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="down", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="clock", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="disk", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="unready", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="logs", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="certificate_expiry", severity="critical", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="leader", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="atomicity", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="region_lag", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="hints_old", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="hints_dropped", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="repair", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="tombstones", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="backup", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="certificate", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-bad", kind="replicas", severity="warning", remedy="act"}'
+        values: 1x70
+      - series: 'martlet_problems{job="martlet-good", kind="unready", severity="critical"}'
+        values: _x17 1x2
+      - series: 'martlet_problems{job="martlet-good", kind="settings", severity="notice"}'
+        values: 1x70
+    alert_rule_test:
+      - alertname: MartletProblem
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {job: martlet-bad, kind: replicas, severity: warning, remedy: act}
+            exp_annotations:
+              summary: "martlet-bad has the problem 'replicas': see martletctl status"
+              description: "What to do: act."
     promql_expr_test:
+      - expr: count by (job) (ALERTS{alertname="MartletProblem", alertstate="firing"})
+        eval_time: 20m
+        exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]
       - expr: count by (job) (ALERTS{alertname="MartletNodeDown", alertstate="firing"})
         eval_time: 20m
         exp_samples: [{labels: '{job="martlet-bad"}', value: 1}]

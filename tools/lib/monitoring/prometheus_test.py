@@ -1,20 +1,24 @@
 """Checks the alert rules and the Grafana dashboard with promtool and against real metrics."""
 
 import contextlib
+import http.client
 import json
 import re
+import shutil
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
 from harness.checks import ReplyError, expect
 from harness.nodes import Node
-from harness.programs import run
+from harness.ports import HOST, reserve_port
+from harness.programs import Process, run
+from harness.waiting import wait_for
 
 from .cluster import Cluster
 
-# Prometheus adds these labels to every series.
-TARGET_LABELS = {"job", "instance"}
+# Prometheus adds these labels to every series, and the last to its series of alerts.
+TARGET_LABELS = {"job", "instance", "alertname"}
 GRAFANA_VARIABLES = {"$__rate_interval": "1m", "$job": "martlet", "$instance": ".*"}
 
 
@@ -39,12 +43,46 @@ def test_monitoring_files(cluster: Cluster, config: Path) -> None:
     queries.write_text(json.dumps({"groups": [{"name": "grafana", "rules": recordings}]}))
     run("promtool", "check", "rules", queries)
 
-    labels = exported_labels(cluster)
+    tls_node = start_tls_node(cluster)
+    labels = exported_labels(cluster, tls_node)
     variables = [each.get("definition", "") for each in dashboard["templating"]["list"]]
     panels = [f"{target['expr']} {target.get('legendFormat', '')}" for target in targets]
     for text in alerts + panels + variables:
         check_names(text, labels)
     print(f"ok: {len(alerts)} alert rules and {len(targets)} Grafana queries")
+    test_scraping(cluster, tls_node, config)
+    print("ok: the manual's Prometheus configuration")
+
+
+def test_scraping(cluster: Cluster, node: Node, config: Path) -> None:
+    """Runs Prometheus with the manual's configuration, on a node that is set up as it says."""
+    page = (config.parent / "docs/monitoring.md").read_text()
+    [rights] = re.findall(r'^.* ACL SETUSER metrics on "[^"]*" (.*)$', page, re.MULTILINE)
+    node.call("ACL", "SETUSER", "metrics", "on", ">scraper", *rights.split())
+    node.call("CONFIG", "SET", "tls", "yes")
+    folder = cluster.folder / "certificates"
+    (folder / "password").write_text("scraper\n")
+    shutil.copy(config / "prometheus-alerts.yml", folder)
+    [text] = re.findall(r"```yaml\n(.*?)```", page, re.DOTALL)
+    text = re.sub(r"targets: .*", f'targets: ["{node.admin_address}"]', text)
+    text = text.replace("/etc/prometheus/martlet", str(folder))
+    (folder / "prometheus.yml").write_text(
+        "global: {scrape_interval: 2s, evaluation_interval: 200ms}\n" + text)
+    address = f"{HOST}:{reserve_port()}"
+    line = [
+        "prometheus", f"--config.file={folder}/prometheus.yml",
+        f"--storage.tsdb.path={folder}/data", f"--web.listen-address={address}"]
+
+    def get(path: str) -> bytes:
+        with contextlib.closing(http.client.HTTPConnection(address)) as connection:
+            connection.request("GET", "/api/v1/" + path)
+            return connection.getresponse().read()
+
+    with Process(line, folder / "log"):
+        # The node is alone, with a replication factor of 3.
+        wait_for(
+            "an alert with the node's remedy", lambda: b"What to do: add nodes" in get("alerts"),
+            details=lambda: get("targets").decode())
 
 
 def panel_targets(container: Any) -> Iterator[Any]:
@@ -59,7 +97,7 @@ def expand(expression: str) -> str:
     return expression
 
 
-def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
+def exported_labels(cluster: Cluster, tls_node: Node) -> dict[str, set[str]]:
     """The label names of each metric that running nodes export."""
     # A metric with no samples shows no labels: make an error reply and a backup.
     first = cluster.members[0]
@@ -67,7 +105,7 @@ def exported_labels(cluster: Cluster) -> dict[str, set[str]]:
         first.call("NO-SUCH-COMMAND")
     first.martletctl("backup", cluster.folder / "backups")
     labels: dict[str, set[str]] = {}
-    for node in [*cluster.members, start_tls_node(cluster), start_remote_node(cluster)]:
+    for node in [*cluster.members, tls_node, start_remote_node(cluster)]:
         text = node.fetch("GET", "/metrics")
         for name, pairs in re.findall(r"^(martlet_\w+)(\{.*\})? ", text, re.MULTILINE):
             labels.setdefault(name, set()).update(re.findall(r'(\w+)="', pairs))
