@@ -1,5 +1,6 @@
-# A three-node Martlet cluster. It needs the image of config/Containerfile, and a secret named
-# martlet with the keys password and cluster-secret: see docs/install.md.
+# A three-node Martlet cluster over three zones, with TLS and hourly backups. It needs the image of
+# config/Containerfile and two secrets: martlet, with the keys password and cluster-secret, and
+# martlet-tls, with ca.crt, tls.crt and tls.key. See docs/install.md.
 
 # Gives each pod a stable DNS name.
 apiVersion: v1
@@ -75,6 +76,15 @@ spec:
         fsGroup: 7379
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      # A volume ties its pod to one zone for good, so this is a requirement. Remove it if your
+      # machines have no zone label: no pod would be scheduled.
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels:
+              app.kubernetes.io/name: martlet
       affinity:
         podAntiAffinity:
           # Make this a requirement where there are enough machines.
@@ -99,6 +109,11 @@ spec:
             - name: NAMESPACE
               valueFrom:
                 fieldRef: {fieldPath: metadata.namespace}
+            # Spreads each key's replicas over the zones. Empty where Kubernetes does not copy
+            # this label from the machine to the pod: set it with `martletctl zone` then.
+            - name: MARTLET_ZONE
+              valueFrom:
+                fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}
             - name: MARTLET_PEER_LISTEN
               value: 0.0.0.0:7380
             - name: MARTLET_PEER_ADVERTISE
@@ -117,6 +132,22 @@ spec:
               value: /run/secrets/martlet/password
             - name: MARTLET_CLUSTER_SECRET_FILE
               value: /run/secrets/martlet/cluster-secret
+            # The key exists only while the cluster secret is rotated.
+            - name: MARTLET_CLUSTER_SECRET_ALTERNATE
+              valueFrom:
+                secretKeyRef: {name: martlet, key: cluster-secret-alternate, optional: true}
+            # martletctl in the container uses these too.
+            - name: MARTLET_TLS
+              value: "yes"
+            - name: MARTLET_TLS_CA_CERT_FILE
+              value: /run/secrets/martlet-tls/ca.crt
+            - name: MARTLET_TLS_CERT_FILE
+              value: /run/secrets/martlet-tls/tls.crt
+            - name: MARTLET_TLS_KEY_FILE
+              value: /run/secrets/martlet-tls/tls.key
+            # A second volume of each pod. To keep backups outside Kubernetes, use s3://BUCKET.
+            - name: MARTLET_BACKUP_DESTINATION
+              value: /var/backups/martlet/scheduled
             # Half of the limit below. Client buffers and the page cache get the rest.
             - name: MARTLET_MEMORY
               value: auto
@@ -125,18 +156,18 @@ spec:
             limits: {memory: 2Gi}
           # /health answers from the first moment, also during a long recovery.
           startupProbe:
-            httpGet: {path: /health, port: admin}
+            httpGet: {path: /health, port: admin, scheme: HTTPS}
             periodSeconds: 2
             failureThreshold: 60
           # Never /ready: a restart does not help a node that waits for a quorum.
           livenessProbe:
-            httpGet: {path: /health, port: admin}
+            httpGet: {path: /health, port: admin, scheme: HTTPS}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
           # Unlike /ready, /serving keeps the fittest pods in the Service when all disks are full.
           readinessProbe:
-            httpGet: {path: /serving, port: admin}
+            httpGet: {path: /serving, port: admin, scheme: HTTPS}
             periodSeconds: 2
             timeoutSeconds: 2
           securityContext:
@@ -145,12 +176,18 @@ spec:
             capabilities: {drop: [ALL]}
           volumeMounts:
             - {name: data, mountPath: /var/lib/martlet}
+            - {name: backups, mountPath: /var/backups/martlet}
             - {name: secrets, mountPath: /run/secrets/martlet, readOnly: true}
+            - {name: tls, mountPath: /run/secrets/martlet-tls, readOnly: true}
       volumes:
         - name: secrets
           secret:
             secretName: martlet
             # Octal 440.
+            defaultMode: 288
+        - name: tls
+          secret:
+            secretName: martlet-tls
             defaultMode: 288
   volumeClaimTemplates:
     - metadata:
@@ -159,3 +196,9 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 20Gi}
+    - metadata:
+        name: backups
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 60Gi}

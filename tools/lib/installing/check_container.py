@@ -5,12 +5,14 @@ as process 1 of that root, in a network namespace of its own. The pods meet on a
 namespace, from which the probes and clients connect.
 """
 
+import itertools
 import json
 import os
 import shlex
 import shutil
 import signal
 import subprocess
+from collections.abc import Sequence
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -53,18 +55,31 @@ class Cluster:
         self._ip(self.hub, "link add bridge0 type bridge", "link set bridge0 up")
         self._ip(self.hub, "address add 192.0.2.254/24 dev bridge0")
         group = workload.pod["securityContext"]["fsGroup"]
-        (secret,) = workload.pod["volumes"]
         (self.folder / "secrets").mkdir()
         for name, value in {"password": PASSWORD, "cluster-secret": "a-secret"}.items():
-            path = self.folder / "secrets" / name
-            path.write_text(value)
+            (self.folder / "secrets" / name).write_text(value)
+        self._create_certificates()
+        for volume in workload.pod["volumes"]:
+            for path in (self.folder / volume["name"]).iterdir():
+                os.chown(path, 0, group)
+                path.chmod(volume["secret"]["defaultMode"])
+        for pod, claim in itertools.product(workload.pods, workload.claims):
+            path = self.folder / pod / claim
+            (path / "lost+found").mkdir(parents=True)
             os.chown(path, 0, group)
-            path.chmod(secret["secret"]["defaultMode"])
-        for pod in workload.pods:
-            (self.folder / pod / "lost+found").mkdir(parents=True)
-            os.chown(self.folder / pod, 0, group)
-            (self.folder / pod).chmod(0o2775)
-        root.inside(workload.mounts["secrets"]).mkdir(parents=True)
+            path.chmod(0o2775)
+        for mount in workload.mounts.values():
+            root.inside(mount).mkdir(parents=True, exist_ok=True)
+
+    def _create_certificates(self) -> None:
+        """As docs/install.md does."""
+        self.root.run(f"martletctl tls init --dir /var/tmp/tls '{self.workload.host('*')}'")
+        self.certificates = self.root.inside("/var/tmp/tls")
+        node = self.workload.host("_")
+        (self.folder / "tls").mkdir()
+        keys = {"ca.crt": "ca.crt", f"{node}.crt": "tls.crt", f"{node}.key": "tls.key"}
+        for source, key in keys.items():
+            shutil.copy(self.certificates / source, self.folder / "tls" / key)
 
     def _namespace(self, name: str) -> str:
         name = f"martlet-{os.getpid()}-{name}"
@@ -88,13 +103,17 @@ class Cluster:
         self._ip(namespace, f"address add {self.addresses[pod]}/24 dev eth0", "link set eth0 up")
         hosts = "".join(f"{ip} {workload.host(name)}\n" for name, ip in self.addresses.items())
         self.root.inside("/etc/hosts").write_text("127.0.0.1 localhost\n" + hosts)
-        data = self.root.inside(workload.mounts["data"])
-        secrets = self.root.inside(workload.mounts["secrets"])
-        steps: list[list[object]] = [
+        sources = {name: self.folder / name for name in workload.mounts}
+        sources |= {name: self.folder / pod / name for name in workload.claims}
+        sources["data"] = volume or sources["data"]
+        steps: list[Sequence[object]] = [
             ["mount", "--bind", "-o", "ro", root, root],
             ["mount", "-t", "proc", "proc", root / "proc"],
-            ["mount", "--bind", volume or self.folder / pod, data],
-            ["mount", "--bind", "-o", "ro", self.folder / "secrets", secrets],
+            *(
+                ["mount", "--bind", "-o", "rw" if name in workload.claims else "ro"]
+                + [str(sources[name]), str(self.root.inside(mount))]
+                for name, mount in workload.mounts.items()
+            ),
             [
                 *("exec", "chroot", f"--userspec={workload.user}", root),
                 *("env", "--ignore-environment", f"--chdir={workload.image.directory}"),
@@ -122,15 +141,22 @@ class Cluster:
     def wait_until_ready(self, pod: str) -> None:
         def passes(url: str) -> bool:
             expect(self.processes[pod].poll() is None, f"{pod} has exited")
-            command = ["ip", "netns", "exec", self.hub, "curl", "-fs", "--noproxy", "*", url]
+            command = ["ip", "netns", "exec", self.hub, "curl", "-fsk", "--noproxy", "*", url]
             return subprocess.call(command, stdout=subprocess.DEVNULL) == 0
 
-        for port, path in self.workload.probes():
-            url = f"http://{self.addresses[pod]}:{port}{path}"
+        for scheme, port, path in self.workload.probes():
+            # Like the kubelet, this verifies no certificate.
+            scheme = scheme if pod in self.workload.pods else "http"
+            url = f"{scheme}://{self.addresses[pod]}:{port}{path}"
             wait_for(f"{path} of {pod}", partial(passes, url))
 
     def command(self, pod: str, *words: str) -> str:
         client = ["redis-cli", "-h", self.addresses[pod], "-p", str(self.workload.ports["client"])]
+        if pod in self.workload.pods:
+            files = {"--cacert": "ca.crt", "--cert": "client.crt", "--key": "client.key"}
+            client.append("--tls")
+            for option, name in files.items():
+                client += [option, str(self.certificates / name)]
         environment = {"PATH": PATH, "REDISCLI_AUTH": PASSWORD}
         return run(["ip", "netns", "exec", self.hub, *client, *words], environment).strip()
 
@@ -177,6 +203,8 @@ def _check_stateful_set(cluster: Cluster) -> None:
     start(workload.pods)
     expect(cluster.command(workload.pods[0], "SET", "key", "value") == "OK", "SET in the cluster")
     expect_data("after the first start")
+    backups = [cluster.folder / pod / "backups" for pod in workload.pods]
+    wait_for("a scheduled backup", lambda: any(any(each.glob("scheduled/*")) for each in backups))
     cluster.stop(workload.pods[0])
     start(workload.pods[:1])
     expect_data("after a pod was replaced")

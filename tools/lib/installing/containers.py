@@ -41,6 +41,7 @@ class StatefulSet:
         self.pods = [f"{own['metadata']['name']}-{n}" for n in range(self.spec["replicas"])]
         self.ports = {port["name"]: port["containerPort"] for port in self.container["ports"]}
         self.mounts = {each["name"]: each["mountPath"] for each in self.container["volumeMounts"]}
+        self.claims = [each["metadata"]["name"] for each in self.spec["volumeClaimTemplates"]]
         self.command: list[str] = [
             *self.container.get("command", image.entry_point),
             *self.container.get("args", []),
@@ -52,17 +53,23 @@ class StatefulSet:
         return f"{pod}.{self.spec['serviceName']}.default.svc"
 
     def environment(self, pod: str) -> dict[str, str]:
-        fields = {"metadata.name": pod, "metadata.namespace": "default"}
+        fields = {
+            "metadata.name": pod,
+            "metadata.namespace": "default",
+            "metadata.labels['topology.kubernetes.io/zone']": f"zone-of-{pod}",
+        }
         own: dict[str, str] = {}
         for entry in self.container["env"]:
+            if entry.get("valueFrom", {}).get("secretKeyRef", {}).get("optional"):
+                continue
             if "valueFrom" in entry:
                 own[entry["name"]] = fields[entry["valueFrom"]["fieldRef"]["fieldPath"]]
             else:
                 own[entry["name"]] = re.sub(r"\$\((\w+)\)", lambda m: own[m[1]], entry["value"])
         return self.image.environment | own
 
-    def probes(self) -> list[tuple[int, str]]:
-        """The port and path of each probe, in the order in which a starting pod passes them."""
+    def probes(self) -> list[tuple[str, int, str]]:
+        """The scheme, port and path of each probe, in the order in which a pod passes them."""
         kinds = ("startupProbe", "livenessProbe", "readinessProbe")
         requests = [self.container[kind]["httpGet"] for kind in kinds]
-        return [(self.ports[request["port"]], request["path"]) for request in requests]
+        return [(get["scheme"].lower(), self.ports[get["port"]], get["path"]) for get in requests]
