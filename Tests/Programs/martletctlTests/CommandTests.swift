@@ -409,6 +409,9 @@ import Testing
         #expect(
             run("status", replies: denied, password: "e ").outcome.complaint
                 == "martletctl: the password is wrong: the password begins or ends with a space\n")
+        #expect(
+            run("status", replies: denied, password: "").outcome.complaint
+                == "martletctl: the password is wrong: the password is empty\n")
     }
 
     @Test func `what is not a node is told from one that is away`() {
