@@ -148,6 +148,9 @@ spec:
             # A second volume of each pod. To keep backups outside Kubernetes, use s3://BUCKET.
             - name: MARTLET_BACKUP_DESTINATION
               value: /var/backups/martlet/scheduled
+            # Hard links on the data volume, from which `martletctl restore` undoes a mistake.
+            - name: MARTLET_SNAPSHOT_PERIOD
+              value: "60"
             # Half of the limit below. Client buffers and the page cache get the rest.
             - name: MARTLET_MEMORY
               value: auto

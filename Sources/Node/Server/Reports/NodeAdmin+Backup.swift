@@ -9,7 +9,7 @@ extension NodeAdmin {
 
     func beginBackup(_ order: BackupOrder) throws(AdminError) -> BackupReport {
         let report = try backups.begin(order)
-        if case .restore = order.task {
+        if case .restore(let selection) = order.task, !selection.isDryRun {
             services.events.record(
                 .restore, "node \(number) began to restore from \(order.directory)")
         }

@@ -127,8 +127,7 @@ extension Coordination {
     mutating func refuseForClock(_ request: Request, _ context: inout ShardContext) -> Step {
         if clockJudgement.isWrong { context.counters.clockRefusals += 1 }
         let text = "\(clockJudgement.defect ?? ""): it cannot coordinate requests"
-        let code = clockJudgement.isWrong ? "CLOCK" : "TRYAGAIN"
-        replies.refuse(request, .error(code, .notDone, text), .clock, &context)
+        replies.refuse(request, .error("CLOCK", .notDone, text), .clock, &context)
         return .done
     }
 
