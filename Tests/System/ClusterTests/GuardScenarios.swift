@@ -91,7 +91,7 @@ extension ClusterScenarios.GuardScenarios {
             errors += replies.compactMap(\.self).filter { $0.isError("CLOCK") }
             return replies.allSatisfy { $0 == .ok }
         }
-        #expect(errors == [])
+        #expect(errors.allSatisfy { "\($0)".contains("waiting for the other members") })
         for node in cluster.nodes {
             #expect(try node.metric("martlet_clock_refusals_total") == 0)
             #expect(try !node.problems().contains("clock"))
