@@ -20,7 +20,7 @@ from harness.nodes import SMALL, Node, Nodes, form_cluster, wait_until_healthy, 
 from harness.ports import HOST
 from harness.waiting import wait_for
 
-from . import bank, stores, undo
+from . import bank, stores, test_undo
 
 BINARIES = Path(os.environ["BINARIES"])
 WEED = os.environ.get("WEED")
@@ -574,11 +574,11 @@ class Buckets(Case):
         node.martletctl("backup", "--check", self.url)
 
 
-class Snapshots(undo.Snapshots):
+class Snapshots(test_undo.Snapshots):
     """These and the following need no S3 server."""
 
 
-class Directories(undo.Directories):
+class Directories(test_undo.Directories):
     pass
 
 

@@ -864,7 +864,7 @@ extension InjectedBug {
             Row(
                 "a file that is ingested during a flush stays", [.flushedStaysGone, .cleanup],
                 seeds: 2000,
-                in: [.flushes, .moves], needs: [.refills], faults: [.wipedNode, .slowDisk])
+                in: [.flushes], needs: [.refills, .slowIngestion], faults: [.diskPutBack, .flush])
         case .shedsNothing:
             Row(
                 "a replica keeps surplus keys after their keyspace's n is lowered", [.cleanup],

@@ -98,6 +98,8 @@ struct ClusterOptions {
         /// Whether one missing key is worth a stream, and one key in a leaf worth locating.
         var streamsRefills = false
         var locatesKeys = false
+        /// How long a stream's file may take to be rewritten and ingested, as a large one does.
+        var ingestionMs: Int?
         /// How long the sweeper leaves an expired value alone.
         var expiryGraceMs: UInt64?
         var guessesWildly = false

@@ -196,7 +196,10 @@ extension NodeLoop {
                 return ingesting.keeps(key.span, value.span)
             }
             // The loop goes on while the file is rewritten.
-            return later { [failure = result, success = ingesting.result] loop in
+            let delayNs = cluster.options.bounds.ingestionMs.map {
+                cluster.random.durationNs(upToMs: $0)
+            }
+            return later(inNs: delayNs) { [failure = result, success = ingesting.result] loop in
                 let result = loop.ingest(kept) ? success : failure
                 loop.later { $0.apply(.bulkDone(result)) }
             }

@@ -276,6 +276,7 @@ struct Plan {
         if apart.oneIn(2) { options.bounds.streamsRefills = true }
         options.bounds.locatesKeys = apart.oneIn(2)
         options.bounds.expiryGraceMs = apart.pick([0, 50, 50, 700])
+        if apart.oneIn(8) { options.bounds.ingestionMs = 100 }
     }
 
     mutating func drawPurgeRest(_ random: inout SeededRandom) {
