@@ -107,6 +107,27 @@ import Testing
         #expect(a.text == "kept=1.0" && a.object.hasMarks && a.object.cellCount <= 7)
     }
 
+    @Test(arguments: [50, 100_000] as [UInt64])
+    mutating func `a DEL changes what the key holds, and earlier marks age`(stableAfterMs: UInt64)
+        throws
+    {
+        for round in 0..<100 {
+            (a.nowMs, b.nowMs) = (a.nowMs + 10, a.nowMs + 10)
+            a.rules = .level5(mayRace: true, stableMs: a.nowMs - min(a.nowMs, stableAfterMs))
+            try b.take(a)
+            for id in 0..<10 { b.increment("\(round):\(id)", by: 1, to: "1") }
+            try a.take(b)
+            let before = a.object
+            a.write(.delete)
+            #expect(try #require(CellChanges(from: before, to: a.object)).count <= 20)
+        }
+        #expect(a.value == nil && a.object.cellCount == (stableAfterMs == 50 ? 50 : 1000))
+        // The last round's marks still apply.
+        b.increment("99:0", by: 1, to: "2")
+        try a.take(b)
+        #expect(a.text == "99:0=1")
+    }
+
     @Test mutating func `queues and rate limiters stay flat`() throws {
         for round in 0..<200 {
             a.push("job")

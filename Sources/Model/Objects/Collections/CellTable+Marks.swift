@@ -32,17 +32,30 @@ extension CellTable {
             table.setTypeEntries([])
             return count == 0 ? nil : table
         }
-        var items = PackedItems()
+        // Among many marks, changing the elements costs less than storing the marks again.
+        let editsInPlace = totals.markCount > elementCount
+        var (items, bounds) = (PackedItems(), CellTotals())
         cells.forEach(in: cells.indices) { item in
-            guard PlainCell(item, type: type) == nil else { return }
+            guard PlainCell(item, type: type) == nil else {
+                if editsInPlace { items.appendName(of: item) }
+                return
+            }
             var cell = Cell(item, type: type)
-            if !cell.hasContent, cell.marksStamp.wallMs <= write.rules.stableMs { return }
-            cell.remove(write) { _ in true }
-            if !cell.entries.isEmpty { items.append(cell, type: type) }
+            let isChanged = cell.reduceToMarks(write, after: cut)
+            cell.entries.forEach { bounds.note($0.stamp) }
+            if editsInPlace ? isChanged : !cell.entries.isEmpty { items.append(cell, type: type) }
         }
-        var builder = CellTableBuilder(type)
-        for place in items.indices { builder.append(items[place]) }
-        return items.isEmpty ? nil : builder.finish(typeEntries: [])
+        var table = self
+        if editsInPlace {
+            table.apply(changes: items)
+            table.setStampBounds(bounds)
+            table.setTypeEntries([])
+        } else {
+            var builder = CellTableBuilder(type)
+            for place in items.indices { builder.append(items[place]) }
+            table = builder.finish(typeEntries: [])
+        }
+        return table.isEmpty ? nil : table
     }
 
     /// Removes entries from all cells, and tightens the bounds of the timestamps.
@@ -95,6 +108,17 @@ extension CellTable {
 extension Cell {
     /// Of the latest removal.
     var marksStamp: Timestamp { entries.reduce(.zero) { $1.isRemoval ? max($0, $1.stamp) : $0 } }
+
+    /// Leaves only the marks that are not stable yet, and returns whether that is a change.
+    ///
+    /// Earlier marks keep their timestamp, or repeated deletions would never let them age.
+    fileprivate mutating func reduceToMarks(_ write: Write, after cut: Timestamp) -> Bool {
+        if !hasContent, marksStamp.wallMs <= write.rules.stableMs {
+            entries.removeAll()
+            return true
+        }
+        return entries.contains { !$0.isRemoval || $0.stamp <= cut } && remove(write) { _ in true }
+    }
 
     /// Supersedes some entries, and returns whether there were any. Their marks stay if a run is
     /// left that they may apply to, or another write may be concurrent.
