@@ -53,7 +53,7 @@ public struct JSONPath: Sendable {
     }
 }
 
-extension [JSONPath] {
+extension Collection<JSONPath> {
     /// The distinct top-level members that they depend on; nil if there may be others.
     public var members: [[UInt8]]? {
         var (names, seen) = ([[UInt8]](), Set<[UInt8]>())

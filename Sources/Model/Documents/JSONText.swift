@@ -135,7 +135,10 @@ public struct JSONText: Sendable, Equatable {
     /// Whether two values are the same, in any order of their members.
     public func isEqual(_ value: Range<Int>, to theirs: Range<Int>, of other: JSONText) -> Bool {
         let kind = kind(of: value)
-        guard kind == other.kind(of: theirs) else { return false }
+        // Equal values differ in length only by the signs of zeros, so the shorter bounds the work.
+        guard kind == other.kind(of: theirs), value.count <= 2 * theirs.count,
+            theirs.count <= 2 * value.count
+        else { return false }
         if bytes[value] == other.bytes[theirs] { return true }
         switch kind {
         case .null, .boolean, .string: return false

@@ -18,8 +18,9 @@ public struct PathEvaluator {
     private static let visitCost = 16
 
     private let text: JSONText
-    /// Bytes that may still be read.
-    private var budget: Int
+    /// Bytes that may be read.
+    private let budget: Int
+    public private(set) var spent = 0
     /// The values of filters' paths from the root, by their text. Looked up and never iterated.
     private var absolutes: [[UInt8]: Range<Int>?] = [:]
 
@@ -50,8 +51,8 @@ public struct PathEvaluator {
     }
 
     private mutating func spend(on value: Range<Int>) throws(TooExpensive) {
-        budget -= value.count + Self.visitCost
-        if budget < 0 { throw TooExpensive() }
+        spent += value.count + Self.visitCost
+        if spent > budget { throw TooExpensive() }
     }
 
     private mutating func take(_ step: JSONPath.Step, from parent: Match, into found: inout [Match])

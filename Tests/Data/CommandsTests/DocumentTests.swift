@@ -1,3 +1,4 @@
+import MartletEssentials
 import MartletRESP
 import Testing
 
@@ -98,6 +99,50 @@ import Testing
             JSON.GET d $.a[?(@>$.limit)] → [1]
             JSON.SET e $ \(deep)\(String(repeating: "]", count: 40)) → OK
             JSON.GET e $..*..*..*..q → too expensive
+            """)
+    }
+
+    @Test(arguments: 0..<20 as Range<UInt64>) mutating func `MSET equals its SETs in turn`(
+        seed: UInt64
+    ) {
+        var random = SeededRandom(seed: seed)
+        let start = #"{"a":{"a":[1,{"b":2}],"b":{}},"b":[[0],{"a":1}]}"#
+        let steps = [".a", ".b", ".c", "[0]", "[-1]", "[1]", ".*"]
+        let values = ["7", "{}", "[[],{}]", #"{"a":{"c":1},"b":[2]}"#, start]
+        for _ in 0..<50 {
+            expect("JSON.SET one $ \(start) → OK\nJSON.SET all $ \(start) → OK")
+            var (triples, last) = ([String](), Reply.ok)
+            let mayFail = Bool.random(using: &random)
+            while triples.count < 12, last == .ok || !mayFail {
+                var path = "$"
+                for _ in 0..<Int.random(in: 1...3, using: &random) {
+                    path += steps[Int.random(in: steps.indices, using: &random)]
+                }
+                let pair = path + " " + values[Int.random(in: values.indices, using: &random)]
+                last = store.run(line: "JSON.SET one " + pair)
+                if last == .ok || mayFail { triples.append("all " + pair) }
+            }
+            let reply = store.run(line: "JSON.MSET " + triples.joined(separator: " "))
+            let wanted = last == .ok ? store.run(line: "JSON.GET one") : .bulk(Array(start.utf8))
+            #expect(reply == last || last == .null && reply.isError, "\(triples)")
+            #expect(store.run(line: "JSON.GET all") == wanted, "\(triples)")
+        }
+    }
+
+    @Test mutating func `many paths do not multiply the size of a document`() {
+        let text = String(repeating: "x", count: 200)
+        let rows = (0..<5000).map { #""r\#($0)":{"n":0,"text":"\#(text)"}"# }
+        func mset(_ path: (Int) -> String) -> String {
+            "JSON.MSET " + (0..<5000).map { "d \(path($0)) 1" }.joined(separator: " ")
+        }
+        expect(
+            """
+            JSON.SET d $ {"rows":{\(rows.joined(separator: ","))}} → OK
+            \(mset { "$.rows.r\($0).n" }) → OK
+            JSON.GET d $.rows.r4999.n → [1]
+            \(mset { "$.*.r\($0).n" }) → too expensive
+            JSON.SET e $ [[0.0],[1]] → OK
+            JSON.ARRINDEX e $ [-0.0] → (0)
             """)
     }
 

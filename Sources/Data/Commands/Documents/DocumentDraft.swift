@@ -12,6 +12,9 @@ internal import MartletRESP
 struct DocumentDraft {
     typealias Match = PathEvaluator.Match
 
+    /// About a second, besides what the size of the document allows.
+    private static let workMax = 256 << 20
+
     private(set) var text: JSONText
     private let original: JSONText
     private let input: EvaluationInput
@@ -22,6 +25,8 @@ struct DocumentDraft {
     /// Members that are written even if their value stays. Looked up and never iterated.
     private var touched: Set<ArraySlice<UInt8>> = []
     private var (isChanged, replacesRoot) = (false, false)
+    /// The bytes that were read and copied for earlier versions of `text`.
+    private var work = 0
 
     /// Nil if the key does not exist.
     ///
@@ -85,6 +90,12 @@ struct DocumentDraft {
         let splices = all.count < 2 ? all : all.outermost
         guard !splices.isEmpty else { return }
         if splices.growth > 0 { try checkSize(text.bytes.count + splices.growth) }
+        work += evaluator.spent + text.bytes.count
+        guard work <= Self.workMax + 32 * text.bytes.count else {
+            throw CommandFailure(
+                "ERR the paths are too expensive to evaluate together: each with a wildcard, "
+                    + "slice or filter reads the document again")
+        }
         if splices[0].range == text.root {
             replacesRoot = !isPartial
         } else if !isPartial, text.kind(of: text.root) == .object {

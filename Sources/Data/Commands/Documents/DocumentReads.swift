@@ -6,7 +6,7 @@ internal import MartletRESP
 /// Commands that read documents.
 enum DocumentReads {
     static func get(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        var (layout, paths, index) = (JSONLayout(), [JSONPath](), 2)
+        var (layout, paths, index) = (JSONLayout(), PathList(), 2)
         while index < arguments.argumentCount {
             let value = index + 1 < arguments.argumentCount ? arguments.argument(index + 1) : nil
             var count = 2
@@ -22,14 +22,14 @@ enum DocumentReads {
             }
             index += count
         }
-        let wanted = paths.isEmpty ? [.legacyRoot] : paths
-        let members = wanted.members
-        return KeyOperation(.read) { [layout] input throws(CommandFailure) in
+        if paths.isEmpty { paths.append(.legacyRoot) }
+        let members = paths.members
+        return KeyOperation(.read) { [layout, paths] input throws(CommandFailure) in
             guard var draft = try DocumentDraft(input, members: members) else {
                 return Outcome(.null)
             }
             let sizeMax = input.replySizeMax
-            let text = try draft.text(at: wanted, sizeMax: sizeMax)
+            let text = try draft.text(at: paths, sizeMax: sizeMax)
             guard let formatted = layout.format(text, sizeMax: sizeMax) else {
                 throw .replyTooLarge(sizeMax: sizeMax)
             }
@@ -153,10 +153,10 @@ enum DocumentReads {
 
 extension DocumentDraft {
     /// What `JSON.GET` replies. Several paths are the names of an object.
-    fileprivate mutating func text(at paths: [JSONPath], sizeMax: Int) throws(CommandFailure)
+    fileprivate mutating func text(at paths: PathList, sizeMax: Int) throws(CommandFailure)
         -> [UInt8]
     {
-        let isLegacy = paths.allSatisfy(\.isLegacy)
+        let isLegacy = paths.areLegacy
         if isLegacy, paths.count == 1, paths[0].isRoot { return text.bytes }
         var result: [UInt8] = []
         result.reserveCapacity(paths[0].isRoot ? text.bytes.count + 2 : 0)

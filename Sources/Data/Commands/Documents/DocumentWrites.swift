@@ -36,27 +36,32 @@ enum DocumentWrites {
 
     /// One key's part of `JSON.MSET`: `martlet.json key CHECK|SET path value [path value …]`.
     static func setMany(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        let pairs = try stride(from: 3, to: arguments.argumentCount - 1, by: 2).map {
-            index throws(CommandFailure) in
-            (path: try arguments.path(index), value: try arguments.json(index + 1))
+        var (paths, values) = (PathList(), [JSONText]())
+        for index in stride(from: 3, to: arguments.argumentCount - 1, by: 2) {
+            paths.append(try arguments.path(index))
+            values.append(try arguments.json(index + 1))
         }
         let isCheck = arguments.keyword(2) == "check"
         return KeyOperation(.readModifyWrite, payloadSize: arguments.size(from: 3)) {
-            input throws(CommandFailure) in
-            var draft = try draft(input, for: pairs.map(\.path))
-            for (path, value) in pairs where try !draft.set(path, to: value, .always) {
-                throw .noValue(at: path)
+            [paths, values] input throws(CommandFailure) in
+            var draft = try draft(input, for: paths)
+            var editor = ValueEditor(draft.text)
+            for (path, value) in zip(paths, values) where !editor.set(path, to: value) {
+                try draft.apply(editor.splices)
+                guard try draft.set(path, to: value, .always) else { throw .noValue(at: path) }
+                editor = ValueEditor(draft.text)
             }
+            try draft.apply(editor.splices)
             let outcome = try draft.outcome(.ok)
             return isCheck ? Outcome(.null) : outcome
         }
     }
 
     /// For setting the paths in this order.
-    private static func draft(_ input: EvaluationInput, for paths: [JSONPath])
+    private static func draft(_ input: EvaluationInput, for paths: some Collection<JSONPath>)
         throws(CommandFailure) -> DocumentDraft
     {
-        if paths[0].isRoot { return try DocumentDraft(replacing: input) }
+        if paths.first?.isRoot == true { return try DocumentDraft(replacing: input) }
         guard let draft = try DocumentDraft(input, members: paths.members) else {
             throw CommandFailure("ERR new objects must be created at the root")
         }
