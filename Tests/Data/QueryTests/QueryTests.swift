@@ -1,5 +1,6 @@
 import MartletQuery
 import MartletRESP
+import MartletRecords
 import Testing
 
 @Suite struct QueryTests {
@@ -82,6 +83,28 @@ import Testing
             let row = schema.row(of: try #require(KeyContents(reply, isJSON: false)))
             #expect(matcher.verdict(on: row).isInvalid == isInvalid)
         }
+    }
+
+    @Test func `a parameter counts each time that it is used`() throws {
+        let options = "PARAMS 2 p " + String(repeating: "x", count: 32_000)
+        func tags(_ count: Int, _ tag: String) -> String {
+            "@tags:{\(Array(repeating: tag, count: count).joined(separator: "|"))}"
+        }
+        #expect(try matches(tags(30, "$p"), options) == [])
+        for tag in ["$p", "$p*", "w'$p'"] {
+            #expect(throws: QueryError.self) { try request(tags(100, tag), options) }
+        }
+    }
+
+    @Test(arguments: [10, 30_000])
+    func `the postings of a key do not multiply its name by its words`(keySize: Int) throws {
+        let index = LocalIndex(id: 1, try IndexSchema(Self.words("SCHEMA a TEXT a AS b TEXT")))
+        let text = (0..<9000).map { "w\($0)" }.joined(separator: " ")
+        let contents = KeyContents(.array([.integer(0), .bulk("a"), .bulk(text)]), isJSON: false)
+        let key = ObjectKey(owner: ArraySlice(repeating: 1, count: 8 + keySize))
+        var changes: [WriteBatch.Change] = []
+        index.update(key, from: nil, to: contents, isDifference: false, into: &changes)
+        #expect(changes.count == (keySize == 10 ? 18_001 : 3))
     }
 
     @Test func `patterns stop on values that would take minutes`() throws {

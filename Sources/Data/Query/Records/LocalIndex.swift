@@ -25,15 +25,20 @@ public final class LocalIndex: Sendable {
         _ key: ObjectKey, from old: KeyContents?, to new: KeyContents?, isDifference: Bool,
         into changes: inout [WriteBatch.Change]
     ) {
-        let (owner, row) = (key.owner, new.map(schema.row(of:)))
+        let (owner, row) = (key.owner, new.map { schema.row(of: $0, storedFor: key) })
         func write(_ prefix: [UInt8], _ value: [UInt8]?) {
             let (family, name) = (IndexKeys.family, prefix + owner)
             changes.append(
                 value.map { .put(family, key: name, value: $0) } ?? .delete(family, key: name))
         }
         write(keys.rows, row?.bytes)
+        // Release 0.4.0 may have stored all postings of such a field in place of this one.
+        for index in schema.fields.indices
+        where isDifference && row?.fields[index].flags.contains(.uncertain) == true {
+            write(keys.postings(of: index, .uncertain), [])
+        }
         if isDifference, let old, new?.hasValues(of: old) == true { return }
-        let former = old.map(schema.row(of:))
+        let former = old.map { schema.row(of: $0, storedFor: key) }
         for (index, field) in schema.fields.enumerated() {
             guard field.vectorFormat == nil else {
                 let (was, isPresent) = (former?.has(index) == true, row?.has(index) == true)

@@ -3,10 +3,17 @@ internal import MartletEssentials
 internal import MartletInjection
 internal import MartletKernels
 internal import MartletObjects
+public import MartletRecords
 
 extension IndexSchema {
+    /// The bytes that one key's postings may take. Each of them repeats the key's name.
+    private static let postingsSizeMax = 4 << 20
+
     /// The row of a key with these contents.
-    public func row(of contents: KeyContents) -> Row {
+    ///
+    /// - Parameter key: set for a replica's row. A field whose postings do not fit gets none.
+    public func row(of contents: KeyContents, storedFor key: ObjectKey? = nil) -> Row {
+        var room = Self.postingsSizeMax
         var bytes: [UInt8] = []
         bytes.reserveCapacity(128)
         bytes.append(contents.state.rawValue)
@@ -17,6 +24,10 @@ extension IndexSchema {
             value.read(contents, sharers: indefiniteCount)
             if contents.uncertainFields >> index & 1 == 1 { value.flags.insert(.uncertain) }
             if injected(.indexesIncrementsByValue) { value.flags.remove(.uncertain) }
+            if let key, !value.flags.contains(.uncertain) {
+                let size = value.postingsSize(keySize: key.bytes.count)
+                if size <= room { room -= size } else { value.flags.insert(.uncertain) }
+            }
             value.encode(into: &bytes)
         }
         return Row(bytes, of: self)
@@ -56,6 +67,12 @@ private struct FieldValue {
         }
         if !isValid { flags = .invalid }
         if isValid, termCount > Self.termsMax { flags.insert(.uncertain) }
+    }
+
+    /// At most, as the changes of a batch.
+    func postingsSize(keySize: Int) -> Int {
+        flags.contains(.present) && !field.has(.noIndex)
+            ? termCount * (keySize + 64) + values.count : 0
     }
 
     func encode(into bytes: inout [UInt8]) {

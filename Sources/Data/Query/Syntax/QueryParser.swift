@@ -22,6 +22,8 @@ struct QueryParser {
     /// Each is compared with each term of each candidate.
     private static let leavesMax = 1024
     static let patternSizeMax = 256
+    /// Of the values of parameters, each counted as often as it is used.
+    private static let substitutedSizeMax = 1 << 20
     /// Other punctuation separates words, as it does in a field's text.
     private static let operators = Array("()|-~@\"*%$\\{}[]:".utf8)
 
@@ -31,6 +33,7 @@ struct QueryParser {
     private(set) var leaves: [Leaf] = []
     var vector: VectorClause?
     private var depth = 0
+    private var substitutedSize = 0
     private var stemmer: Stemmer?
 
     init(_ text: [UInt8], _ schema: IndexSchema, _ options: Options) {
@@ -112,8 +115,17 @@ struct QueryParser {
     mutating func readParameter() throws(QueryError) -> [UInt8]? {
         guard skip("$") else { return nil }
         let name = readWord()
-        guard let value = options.parameters[name] else {
+        guard let value = try parameter(named: name) else {
             throw QueryError("No such parameter `\(name.shown)` before offset \(scanner.offset)")
+        }
+        return value
+    }
+
+    private mutating func parameter(named name: [UInt8]) throws(QueryError) -> [UInt8]? {
+        let value = options.parameters[name]
+        substitutedSize += value?.count ?? 0
+        guard substitutedSize <= Self.substitutedSizeMax else {
+            throw failure("the parameters that it uses exceed \(Self.substitutedSizeMax) bytes")
         }
         return value
     }
@@ -241,7 +253,9 @@ struct QueryParser {
         guard isAt("w'") else { return nil }
         scanner.offset += 1
         var text = try readQuoted()
-        if text.first == UInt8(ascii: "$") { text = options.parameters[Array(text[1...])] ?? text }
+        if text.first == UInt8(ascii: "$") {
+            text = try parameter(named: Array(text[1...])) ?? text
+        }
         var (parts, rest) = (
             [TermPattern.Part](), (lowercased ? Tokenizer.lowercased(text[...]) : text)[...]
         )

@@ -151,7 +151,7 @@ struct CandidateReader {
             }
             guard index.covers(key), let contents = reader.contents(of: key, record, in: [index])[0]
             else { return true }
-            let (owner, row) = (key.owner, index.schema.row(of: contents).bytes)
+            let (owner, row) = (key.owner, index.schema.row(of: contents, storedFor: key).bytes)
             return add(owner.span, row.span, contents)
         }
     }
