@@ -10,14 +10,14 @@ from pathlib import Path
 
 from harness.programs import build
 
-from . import datatypes, defaults, machine, rounds, rude, scale, setup
+from . import datatypes, defaults, machine, proportion, rounds, rude, scale, setup
 from .report import Report
 from .runner import Runner, Settings
 from .sections import SECTIONS
 from .servers import Programs, StartError
 
 REPOSITORY = Path(__file__).resolve().parents[3]
-ROWS = [*datatypes.ROWS, *defaults.ROWS, *rounds.ROWS, *scale.ROWS]
+ROWS = [*datatypes.ROWS, *defaults.ROWS, *proportion.ROWS, *rounds.ROWS, *scale.ROWS]
 
 
 class Parser(argparse.ArgumentParser):
@@ -66,6 +66,7 @@ def parse(arguments):
         help=f"types: only these ({', '.join(datatypes.ROWS)});"
         f" defaults: only these ({', '.join(defaults.ROWS)});"
         f" scale: only these ({', '.join(scale.ROWS)});"
+        f" proportion: only these ({', '.join(proportion.ROWS)});"
         f" rounds and places: only these ({', '.join(rounds.ROWS)})")
     parser.add_argument(
         "--elements", type=int, metavar="COUNT",
@@ -75,7 +76,8 @@ def parse(arguments):
         help=f"fairness: only this client; repeatable ({', '.join(rude.ALL)})")
     parser.add_argument(
         "--compare", type=Path, metavar="FILE", 
-        help="defaults, single, cluster, replicated, latency, instructions, rounds, places, scale:"
+        help="defaults, single, cluster, replicated, latency, instructions, rounds, places, scale,"
+        " proportion:"
         " the martlet of another build")
     parser.add_argument(
         "--record", action="store_true",

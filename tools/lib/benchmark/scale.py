@@ -179,14 +179,22 @@ SCALES = (0.1, 1.0)
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     report.title("Work that must not grow with the data")
-    builds = rounds.builds_of(programs, runner.settings, "scale")
+    compare("scale", ROWS, programs, runner, report)
+
+
+def compare(
+    section: str, rows: dict[str, Callable[[Build, float, bool], Figures]], programs: Untyped,
+    runner: Untyped, report: Untyped
+) -> None:
+    """Adds a table for each chosen row, with a column for each build and size."""
+    builds = rounds.builds_of(programs, runner.settings, section)
     header = ["", *(f"{build.name}, {size}" for build in builds for size in ("small", "large"))]
-    for name in filter(runner.settings.rows.__contains__, ROWS):
+    for name in filter(runner.settings.rows.__contains__, rows):
         columns = []
         for build in builds:
             for scale in SCALES:
                 try:
-                    columns.append(ROWS[name](build, scale, runner.settings.quick))
+                    columns.append(rows[name](build, scale, runner.settings.quick))
                 except Failure as error:
                     raise serving.StartError(f"{name}, {build.name}: {error}") from error
                 print(f"   {name}, {build.name}: {columns[-1]}", file=sys.stderr, flush=True)

@@ -9,7 +9,7 @@ from . import backup, cache, counts, datatypes, documents, jobs, linearizable, r
 from . import workloads
 from . import disk, fairness, faults, instructions, library, moves, proc, recovery, repair, tls
 from . import costs, defaults, follow, latency, migration, outage, regions, replicated
-from . import large_node, places, scale, snapshots
+from . import large_node, places, proportion, scale, snapshots
 from .rounds import measure as measure_rounds
 from .report import mebibytes, number, ratio
 from .runner import median, ratios
@@ -295,6 +295,7 @@ SECTIONS = {
         "locks, scripts, transactions, jobs and waiters, beside Redis and Kvrocks", workloads.measure),
     "disk": Section("data past memory, beside RocksDB by itself", disk.measure),
     "scale": Section("expiry, idle reads, streams and repair at two sizes", scale.measure),
+    "proportion": Section("commands whose arguments multiply each other", proportion.measure),
     "large-node": Section("load, join, refill and back up 20 million keys", large_node.measure),
     "instructions": Section(
         "instructions by family of commands, beside the last release's", instructions.measure),
