@@ -3,6 +3,7 @@
 import http.client
 import os
 import re
+import ssl
 import stat
 import subprocess
 import tempfile
@@ -198,6 +199,10 @@ class PackageTests(unittest.TestCase):
         }
         for name in ("password", "cluster-secret"):
             (self.scratch / name).write_text("secret")
+        tls = self.scratch / "tls"
+        run([self.prefix / "bin/martletctl", "tls", "init", "--dir", tls, "127.0.0.1"])
+        for suffix in ("crt", "key"):
+            (tls / f"127.0.0.1.{suffix}").rename(tls / f"tls.{suffix}")
 
         def on_loopback(pod: str, value: str) -> str:
             for (other, port), own in ports.items():
@@ -206,11 +211,14 @@ class PackageTests(unittest.TestCase):
                     value = re.sub(rf"{host}:{port}\b", f"127.0.0.1:{own}", value)
             self.assertNotIn("0.0.0.0", value)
             value = value.replace(workload.mounts["data"], str(self.scratch / pod))
+            value = value.replace(workload.mounts["backups"], str(self.scratch / f"{pod}-backups"))
+            value = value.replace(workload.mounts["tls"], str(tls))
             return value.replace(workload.mounts["secrets"], str(self.scratch))
 
         nodes = []
         for pod in workload.pods:
             (self.scratch / pod).mkdir()
+            (self.scratch / f"{pod}-backups").mkdir()
             command = [workload.command[0].replace("/usr", str(self.prefix)), *workload.command[1:]]
             environment = {
                 name: on_loopback(pod, value) for name, value in workload.environment(pod).items()
@@ -222,7 +230,8 @@ class PackageTests(unittest.TestCase):
 
         def passes(port: int, path: str) -> bool:
             self.assertEqual([node.poll() for node in nodes], [None] * len(nodes))
-            connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
+            context = ssl.create_default_context(cafile=tls / "ca.crt")
+            connection = http.client.HTTPSConnection("127.0.0.1", port, timeout=30, context=context)
             try:
                 connection.request("GET", path)
                 return connection.getresponse().status == 200
@@ -230,12 +239,15 @@ class PackageTests(unittest.TestCase):
                 connection.close()
 
         for pod in workload.pods:
-            for port, path in workload.probes():
+            for scheme, port, path in workload.probes():
+                self.assertEqual(scheme, "https")
                 wait_for(f"{path} of {pod}", partial(passes, ports[pod, port], path))
 
         def ask(pod: str, *words: str) -> str:
-            client = ["redis-cli", "-p", str(ports[pod, workload.ports["client"]]), *words]
-            return run(client, dict(os.environ, REDISCLI_AUTH="secret")).strip()
+            client = ["redis-cli", "-p", str(ports[pod, workload.ports["client"]]), "--tls"]
+            client += ["--cacert", str(tls / "ca.crt")]
+            client += ["--cert", str(tls / "client.crt"), "--key", str(tls / "client.key")]
+            return run([*client, *words], dict(os.environ, REDISCLI_AUTH="secret")).strip()
 
         wait_for("a write", lambda: ask(workload.pods[0], "SET", "key", "value") == "OK")
         wait_for(
