@@ -624,6 +624,25 @@ class Providers(Disguised):
         with self.assertRaisesRegex(ReplyError, "READONLY"):
             self.node.call("SET", "k", "v")
 
+    def test_no_odd_reply_hides_keys(self) -> None:
+        self.fill(20)
+        for command in ["SELECT", "DBSIZE"]:
+            self.facade.always(b"-ERR Throttled\r\n", command)
+            self.assertIn(f"refused {command}: ERR", self.check(self.facade.url, status=1))
+            self.facade.always(UNKNOWN, command)
+            self.assertIn(f"denies {command}", self.check(self.facade.url))
+            del self.facade.answers[command]
+        self.facade.always(b"$-1\r\n", "DUMP")
+        self.refuse_to_follow("DUMP omits")
+        del self.facade.answers["DUMP"]
+        self.facade.always(UNKNOWN, "SELECT")
+        self.begin()
+        self.tool("verify")
+        self.facade.always(reply([b"0", [b"key:%d" % (n % 19) for n in range(38)]]), "SCAN")
+        self.assertRegex(self.tool("verify", status=1), "returns 19 keys .* counts 20")
+        self.facade.always(b"-LOADING\r\n", "SCAN")
+        self.assertIn("no progress", self.tool("cutover", "--no-fence", "--timeout", 2, status=1))
+
     def test_what_cannot_be_read_leaves_the_cluster_writable(self) -> None:
         self.fill(20)
         self.facade.always(DENIED, "DUMP")

@@ -129,6 +129,7 @@ final class Cutover {
         record.marks = fences ? [] : try readMarks()
         let markedNs = SystemClock.monotonicNs()
         let verifier = try Verifier(migration, target, primaries, isFollowed: true)
+        try verifier.warnOfBlindSpots()
         // The final comparison covers that.
         if !scans { try await verifier.recheck() }
         // It changes nothing, and shows that the topology can be changed.

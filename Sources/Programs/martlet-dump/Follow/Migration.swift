@@ -128,10 +128,12 @@ final class Migration {
                     responses.append(response)
                     return nil
                 }
-                let nonce = try spool.applied(of: shard.number).nonce
+                // An attempt that fails before it has compared a key commits too.
+                let count = response?.comparedCount ?? 0
+                let isStarting = request.keys == nil && count == 0
+                let nonce = isStarting ? 0 : try spool.applied(of: shard.number).nonce
                 return (
-                    "the follower is comparing the keys of \(shard.primary)",
-                    "\(response?.comparedCount ?? 0) \(nonce)"
+                    "the follower is comparing the keys of \(shard.primary)", "\(count) \(nonce)"
                 )
             }
         }
@@ -167,7 +169,8 @@ final class Migration {
                 throw Failure.failed("'follow' is not running with the spool \(spool.directory)")
             }
             guard nowNs < progressNs + timeoutNs else {
-                throw Failure.failed("\(current.text), and makes no progress (see --timeout)")
+                throw Failure.failed(
+                    "\(current.text), and makes no progress (see its log, and --timeout)")
             }
             if nowNs > saidNs + quietNs {
                 Follower.say("Waiting: \(current.text).")

@@ -129,9 +129,7 @@ struct Preflight {
             guard let count = database.keyCount else { continue }
             limitFindings.append("database \(database.number) of \(address), with \(count) keys")
         }
-        if try connection.mayHideDatabases() {
-            notes.append("\(address) denies SELECT, so only its database 0 can be read.")
-        }
+        notes += try connection.blindSpots().map { $0 + "." }
     }
 
     private mutating func noteIndexes(of connection: SourceConnection) throws {

@@ -19,6 +19,8 @@ extension SourceConnection {
 
     /// Of the databases that are tried if `INFO` lists none.
     private static let probedCountMax: UInt64 = 1024
+    /// Of the keys whose repetition in a scan is noticed.
+    private static let distinctCountMax = 1 << 20
 
     /// Those that may have keys, ascending. Database 0 is always among them.
     func databases() throws -> [Database] {
@@ -36,17 +38,24 @@ extension SourceConnection {
         return counts.map(Database.init).sorted { $0.number < $1.number }
     }
 
-    /// Whether the user is kept out of databases that `INFO` does not list either.
-    func mayHideDatabases() throws -> Bool {
-        guard try info("keyspace").databases.isEmpty else { return false }
+    /// Why keys could be missed without notice.
+    func blindSpots() throws -> [String] {
+        var reasons: [String] = []
         try select(0)
-        try send([["SELECT", 0]])
-        guard case .error(let text) = try receiveAny() else { return false }
-        return text.hasPrefix("NOPERM")
+        if try info("keyspace").databases.isEmpty && callUnlessLacking("SELECT", 0) == nil
+            && !isCluster(info())
+        {
+            reasons.append("\(address) denies SELECT, so only its database 0 can be read")
+        }
+        if try keyCount() == nil {
+            reasons.append(
+                "\(address) denies DBSIZE, so nothing shows whether SCAN returns all keys")
+        }
+        return reasons
     }
 
     /// Of the selected database; nil if the server does not tell.
-    private func keyCount() throws -> Int? { try callIfAllowed("DBSIZE")?.integerValue }
+    private func keyCount() throws -> Int? { try callUnlessLacking("DBSIZE")?.integerValue }
 
     /// Those of the keys that the database lacks.
     func missing(among keys: [[UInt8]], in database: UInt64) throws -> [[UInt8]] {
@@ -70,12 +79,16 @@ extension SourceConnection {
             try select(database)
             let before = audit == nil ? nil : try keyCount()
             var (cursor, count, found) = (DatabaseReader.firstCursor, ReadBudget.firstNameCount, 0)
+            var hashes = Set<Int>()
             repeat {
                 guard !isFirst || !isEnough() else { return }
                 let names = try nextPage(after: &cursor, count: &count)
                 if isFirst { try await body(names) }
                 try select(database)
-                found += names.count
+                for hash in names.map(\.hashValue) where before != nil && !hashes.contains(hash) {
+                    found += 1
+                    if hashes.count < Self.distinctCountMax { hashes.insert(hash) }
+                }
             } while cursor != DatabaseReader.firstCursor
             guard let before, let after = try keyCount() else { return }
             switch audit?.note(found: found, before: before, after: after) {

@@ -19,6 +19,11 @@ final class SourceConnection {
     ]
 
     private static let budgetAgeNsMax: UInt64 = 1_000_000_000
+    /// How servers and proxies say that a command or its argument is not available.
+    private static let lackPhrases = [
+        "noperm", "unknown", "not allowed", "support", "disabled", "out of range", "invalid",
+        "deprecated",
+    ]
 
     let address: SocketAddress
     let socket: BlockingSocket
@@ -112,6 +117,18 @@ final class SourceConnection {
         return try receiveIfAllowed()
     }
 
+    /// The same where nil means that keys are not looked for. So an error that does not clearly say
+    /// that, such as throttling, is thrown.
+    func callUnlessLacking(_ name: String, _ arguments: any StoredValue...) throws -> Reply? {
+        try send([[name] + arguments])
+        let reply = try receiveAny()
+        guard case .error(let text) = reply else { return reply }
+        guard Self.lackPhrases.contains(where: { text.lowercased().contains($0) }) else {
+            throw problem(text, of: name)
+        }
+        return nil
+    }
+
     func receiveIfAllowed() throws -> Reply? {
         let reply = try receiveAny()
         guard case .error(let text) = reply else { return reply }
@@ -147,7 +164,7 @@ final class SourceConnection {
 
     /// Returns whether the server has the database, and allows its use.
     func selectIfAllowed(_ database: UInt64) throws -> Bool {
-        guard try database == self.database || callIfAllowed("SELECT", String(database)) != nil
+        guard try database == self.database || callUnlessLacking("SELECT", String(database)) != nil
         else { return false }
         self.database = database
         return true

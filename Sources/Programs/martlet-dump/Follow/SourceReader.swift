@@ -119,7 +119,15 @@ struct SourceReader {
             try connection.send(reads.flatMap(\.self) + [["TIME"]])
             let replies = try keys.map { _ in try ["DUMP", expiryCommand].map(connection.receive) }
             let time = try connection.receive("TIME")
-            return try zip(keys, replies).map { try reading($0, Self.decode($1[0]), $1[1], time) }
+            return try zip(keys, replies).map { key, replies in
+                guard replies[0].bulkBytes == nil, replies[1] != .integer(-2) else {
+                    return try reading(key, Self.decode(replies[0]), replies[1], time)
+                }
+                // It may have been created between the two commands.
+                try connection.send([["DUMP", key], [expiryCommand, key]])
+                let again = try ["DUMP", expiryCommand].map(connection.receive)
+                return try reading(key, Self.decode(again[0]), again[1], time)
+            }
         }
         // The replies to `INFO` would not fit the budget if there were one for each key.
         guard let replies = try atomically(reads.flatMap(\.self) + [["TIME"]]) else {
@@ -147,7 +155,8 @@ struct SourceReader {
     }
 
     private static func decode(_ payload: Reply) -> Contents {
-        guard let bytes = payload.bulkBytes else { return .absent }
+        // `reading` knows from the TTL whether the key exists.
+        guard let bytes = payload.bulkBytes else { return .unsupported("key that DUMP omits") }
         do {
             return .value(SpooledValue(try DumpPayload.decode(bytes, sizeMax: .max)))
         } catch {

@@ -65,6 +65,7 @@ final class Verifier {
     }
 
     private func run() async throws -> Int32 {
+        try warnOfBlindSpots()
         for index in primaries.indices {
             try await compareKeys(ofPrimary: index, isSample: false)
             try await compareFunctions(ofPrimary: index)
@@ -123,6 +124,10 @@ final class Verifier {
                 + "source")
     }
 
+    func warnOfBlindSpots() throws {
+        for primary in primaries { try primary.connection.blindSpots().forEach(warn) }
+    }
+
     private func warn(_ text: String) {
         if warnings.insert(text).inserted { Follower.say("Warning: \(text).") }
     }
@@ -179,9 +184,6 @@ final class Verifier {
 
     private func compareKeys(ofPrimary index: Int, isSample: Bool) async throws {
         let primary = primaries[index]
-        if try primary.connection.mayHideDatabases() {
-            warn("\(primary.shard.primary) denies SELECT, so only its database 0 is compared")
-        }
         for database in try primary.connection.databases().map(\.number) {
             let endCount = keyCount + Self.sampleCount
             let endNs = SystemClock.monotonicNs() + Self.sampleNs
