@@ -21,7 +21,8 @@ public struct WaitReport: Hashable, Sendable {
         public var isManual = false
         /// The quorums of keys whose keyspace sets none.
         public var quorums = Quorums()
-        /// The least rate of streams, the highest background rate, and the rate of idle streams, as the settings show them.
+        /// The least rate of streams, the highest background rate, and the rate of idle streams,
+        /// as the settings show them.
         public var rates: (min: String, max: String, idle: String)?
 
         public init() {}
@@ -182,7 +183,8 @@ extension WaitReport {
         WaitReport(
             reason: .rateLimit, node: nil,
             message:
-                "streaming is limited to \(rates.idle) per second per node, and while clients are served to "
+                "streaming is limited to \(rates.idle) per second per node, and while clients are "
+                + "served to "
                 + "the background rate of up to \(rates.max), or else \(rates.min)",
             remedy: "raise 'stream-rate-max', 'stream-rate-min' or 'background-rate-max' "
                 + "on each node with 'martletctl config set'")

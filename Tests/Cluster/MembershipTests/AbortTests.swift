@@ -158,7 +158,7 @@ import Testing
             Issue.record("not refused: \(effects)")
             return
         }
-        #expect(reason.contains("node 2 cannot be reached") && reason.contains("forget 2"))
+        #expect(reason.contains("node 2 cannot be reached") && reason.contains("forget --plan 2"))
         #expect(authority.topology.plan == nil)
     }
 

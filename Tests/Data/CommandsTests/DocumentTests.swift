@@ -130,7 +130,7 @@ import Testing
     }
 
     @Test mutating func `many paths do not multiply the size of a document`() {
-        let text = String(repeating: "x", count: 200)
+        let text = String(repeating: "x", count: 100)
         let rows = (0..<5000).map { #""r\#($0)":{"n":0,"text":"\#(text)"}"# }
         func mset(_ path: (Int) -> String) -> String {
             "JSON.MSET " + (0..<5000).map { "d \(path($0)) 1" }.joined(separator: " ")

@@ -42,6 +42,11 @@ import Testing
         #expect(problems[1].remedy.contains("'martletctl forget --plan 4 5'"))
     }
 
+    @Test func `a cluster that follows a Redis says that it is read-only`() throws {
+        let topology = try Topology.of(3).planning(.startFollowing(Array("a1".utf8)))
+        #expect(diagnosis(topology).problems.map(\.kind) == [.following])
+    }
+
     @Test func `a keyspace can lack a quorum that other keys have`() throws {
         var quorums = Quorums()
         quorums.w = .all

@@ -81,6 +81,18 @@ extension ClusterScenarios.GuardScenarios {
         }
     }
 
+    @Test func `a dry run says that the voters have no majority`() throws {
+        let cluster = try Cluster(nodes: 3)
+        try cluster.waitForVoters(3)
+        for index in 1...2 { cluster[index].kill() }
+        try wait(for: "the obstacle") {
+            try [
+                cluster[0].order("forget", "--plan", "2", "3"),
+                cluster[0].order("keyspace", "set", "--plan", "a:", "r=1"),
+            ].allSatisfy { $0.contains("no majority of the voters") }
+        }
+    }
+
     @Test func `after a power loss no clock is blamed`() throws {
         let cluster = try Cluster(nodes: 3)
         for node in cluster.nodes { node.kill() }

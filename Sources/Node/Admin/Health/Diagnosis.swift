@@ -34,7 +34,8 @@ public struct Diagnosis: Sendable {
     /// The most severe first.
     public var problems: [Problem] {
         let own = MemberSymptoms.problems(of: reports, in: topology)
-        let all = availability + regions + absence + network + plan + layout + own + releases
+        let all =
+            availability + regions + absence + network + plan + layout + own + releases + migration
         return Problem.Kind.allCases.flatMap { kind in all.filter { $0.kind == kind } }
     }
 
@@ -187,6 +188,18 @@ public struct Diagnosis: Sendable {
                 "the replicas of \(Figures.plural(violations, "partition")) span fewer zones than "
                     + "they could",
                 remedy: "give the zones equal total weights; 'martletctl ring' shows them")
+        ]
+    }
+
+    private var migration: [Problem] {
+        guard topology.isFollowing else { return [] }
+        return [
+            Problem(
+                .following, "the cluster follows a Redis, and refuses the writes of clients",
+                remedy:
+                    "end the migration with 'martlet-dump cutover', or abandon it with "
+                    + "DFOLLOW STOP and FLUSHALL"
+            )
         ]
     }
 

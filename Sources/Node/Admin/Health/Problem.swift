@@ -29,7 +29,7 @@ public struct Problem: Hashable, Sendable {
         case hintsDropped = "hints_dropped"
         case repair, tombstones, backup, certificate
 
-        case staged, upgrade, builds, silent, settings
+        case following, staged, upgrade, builds, silent, settings
 
         public var severity: Severity {
             switch self {
@@ -40,7 +40,7 @@ public struct Problem: Hashable, Sendable {
                 .atomicity, .errors, .overload, .lagging, .regionLag, .diskFilling, .hintsOld,
                 .hintsDropped, .repair, .tombstones, .backup, .certificate:
                 .warning
-            case .staged, .upgrade, .builds, .silent, .settings: .notice
+            case .following, .staged, .upgrade, .builds, .silent, .settings: .notice
             }
         }
     }

@@ -25,6 +25,7 @@ extension NodeAdmin {
             if case .replace(let lost, _) = dryRun { try checkForget(of: lost) }
             for change in changes { try checkShape(change) }
             try checkQuorums(moving)
+            report.refusal = try lackOfVoters()
         } catch {
             report.refusal = error.description
         }

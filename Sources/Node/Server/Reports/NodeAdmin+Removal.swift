@@ -17,6 +17,23 @@ extension NodeAdmin {
     func planRemoval(
         _ removal: Removal, of words: [String]
     ) throws(AdminError) -> RemovalReport {
+        var report = try assess(removal, of: words)
+        if removal == .forget, report.obstacle == nil { report.obstacle = try lackOfVoters() }
+        return report
+    }
+
+    /// Why no change can be made now. Only for dry runs: a real one waits a while for a leader.
+    func lackOfVoters() throws(AdminError) -> String? {
+        guard let consensus = try consensus(), consensus.leader == nil else { return nil }
+        let reachable = services.reachability.current.reachable
+        let count = consensus.voters.count { $0 == number || reachable.contains($0) }
+        guard count <= consensus.voters.count / 2 else { return nil }
+        return "no majority of the voters can be reached: \(count) of \(consensus.voters.count). "
+            + "If the others are permanently lost, see 'martletctl help recover'"
+    }
+
+    private func assess(_ removal: Removal, of words: [String]) throws(AdminError) -> RemovalReport
+    {
         let state = services.currentState
         let members = try members(words, state.topology)
         let consensus = try consensus()
@@ -31,7 +48,7 @@ extension NodeAdmin {
     }
 
     func remove(_ removal: Removal, _ words: [String]) throws(AdminError) -> RemovalReport {
-        var report = try planRemoval(removal, of: words)
+        var report = try assess(removal, of: words)
         if let obstacle = report.obstacle { throw .refused(obstacle) }
         let members = try members(words, services.reachability.current.topology)
         let latch = Latch<String?>()

@@ -92,6 +92,11 @@ extension Subcommand {
                 "Skipped \(Figures.plural(count("keys_skipped"), "existing key")): see --replace"
                     + (report["keys_merged"] == nil ? " and --merge." : "."))
         }
+        let found = ["restored", "skipped", "merged", "left_out", "new", "equal", "differing"]
+        if found.allSatisfy({ count("keys_" + $0) == 0 }) {
+            lines.append(
+                "That backup has none of the selected keys: check its time and the prefix.")
+        }
         lines += texts("indexes_restored").map { "Restored index '\($0)'." }
         if case let missing = texts("definitions_missing"), !missing.isEmpty {
             lines += ["Defined in the backup, and not restored:"] + missing.map { "  " + $0 }
