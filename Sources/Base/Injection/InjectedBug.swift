@@ -38,9 +38,8 @@ public enum InjectedBug: CaseIterable, Sendable {
     case restartsCounters, appliesPatchesOutOfOrder, keepsRemovedCells, retiresActorsEarly
     case removalBeatsUnseenAdd, purgesLiveCollections, treesOutliveFlush, countsOverStores
     case trustsTreesOfDamage, stopsAtDamage, comparesNothing, wantsNothingNew, treesTellExpiry
-    case expiryIndexMissesMerges, streamsSkipExpiryIndex, refillReplacesLocalKeys,
-        refillIgnoresCache
-    case refillOutlivesFlush, refillAdmitsLoads
+    case expiryIndexMissesMerges, streamsSkipExpiryIndex
+    case refillReplacesLocalKeys, refillIgnoresCache, refillAdmitsLoads
     case trustsGuesses, writesToFormerOnly, countsStandInsForAll, believesNewcomers
     case dropsWhileRead, keepsWhatIsGiven, repairsTheSame, retiresLiveActors, countsMissMerges
     case skipsDrain, verifiesWithOne, movesNoTombstones, countsOverUnion, fencesByNode

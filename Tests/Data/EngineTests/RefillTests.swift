@@ -84,6 +84,25 @@ import Testing
                 ? total(\.keysRepaired) < 10 : (10..<changed.count).contains(total(\.keysRepaired)))
     }
 
+    @Test func `a file that is ingested during a flush does not stay`() {
+        cluster.options.bounds.ingestionMs = 5000
+        write(names)
+        cluster.stop(3)
+        cluster.wipe(3)
+        cluster.start(3)
+        cluster.wait(msMax: 10_000, stepMs: 1) { total(\.keysStreamed) > 0 }
+        cluster.wait(ms: 50)
+        cluster.governance.flush(at: 1)
+        var isIngestedLate = false
+        cluster.observer = { [unowned cluster] in
+            guard case .loaded = $0 else { return }
+            isIngestedLate = cluster.shards[2].topology.flushStamp > 0
+        }
+        cluster.wait(msMax: 10_000, stepMs: 1) { isIngestedLate }
+        cluster.wait(ms: 20)
+        #expect(isIngestedLate && cluster[3].disk.keys.isEmpty)
+    }
+
     @Test func `a few missing keys need no stream`() {
         write(names.dropLast())
         cluster.stop(3)

@@ -202,7 +202,6 @@ extension ReplicaStore {
     }
 
     private func delete(_ ranges: [ClosedRange<Position>], _ context: inout ShardContext) {
-        if injected(.refillOutlivesFlush) { return }
         for range in ranges {
             context.write(
                 .deleteRange(

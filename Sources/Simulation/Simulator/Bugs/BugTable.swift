@@ -860,11 +860,6 @@ extension InjectedBug {
             Row(
                 "a key is loaded while a file with it is ingested", .trees, seeds: 2000,
                 needs: [.refills], faults: [.wipedNode, .slowDisk])
-        case .refillOutlivesFlush:
-            Row(
-                "a file that is ingested during a flush stays", [.flushedStaysGone, .cleanup],
-                seeds: 2000,
-                in: [.flushes], needs: [.refills, .slowIngestion], faults: [.diskPutBack, .flush])
         case .shedsNothing:
             Row(
                 "a replica keeps surplus keys after their keyspace's n is lowered", [.cleanup],

@@ -19,8 +19,6 @@ enum Need: Sendable {
     case noTrees, finerTrees
     /// A replica that lacks a single key asks for a stream.
     case refills
-    /// Files that take long to ingest.
-    case slowIngestion
     /// Tombstones are purged soon; sooner than a stage of a move ends.
     case purges, quickPurges
     /// Passes of the event loop that postpone most of their work.
@@ -92,7 +90,6 @@ extension Cluster.Options {
         if needs.contains(.purges) { purgeRestMs = 300 }
         if needs.contains(.finerTrees) { bounds.refinesTrees = true }
         if needs.contains(.refills) { bounds.streamsRefills = true }
-        if needs.contains(.slowIngestion) { bounds.ingestionMs = 1000 }
         if needs.contains(.shortPasses) { bounds.heavyWork = bounds.heavyWork ?? 400 }
         if needs.contains(.fallbacks) {
             nodes = max(5, nodes)
