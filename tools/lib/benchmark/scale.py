@@ -102,7 +102,7 @@ def reads(build: Build, scale: float, is_quick: bool) -> Figures:
     small = {"memory": "64mb", "memory-object-cache-percent": 40, "memory-memtable-percent": 50}
     with nodes_of(build, **small) as nodes:
         node = nodes.start()
-        data.write(node, data.sets(keys, 20))
+        data.write(node, data.sets(keys, 400))
         data.settle([node])
         choices = random.Random(1)
         with node.connect() as connection:
