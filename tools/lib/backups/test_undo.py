@@ -50,11 +50,13 @@ class Snapshots(Case):
             written = int(time.time())
             wait_for("a snapshot", lambda: node.metric("martlet_snapshots") > 0)
             wait_for("a later one", lambda: self.sets(node)[-1]["time"] > written + 1)
+            before = self.sets(node)[-1]["time"]
+            wait_for("the next", lambda: self.sets(node)[-1]["time"] > before + 1)
             node.call("DEL", *keys)
             node.call("HSET", "user:0", "visits", 2)
             # Backups and snapshots do not keep each other from running.
             node.martletctl("backup", self.folder / "backups")
-        source = "snapshots@" + time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(written + 1))
+        source = "snapshots@" + time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(before))
         nodes[0].kill()
         report = self.restore(node, source, "--prefix", "user:", "--merge")
         self.assertEqual([report["keys_restored"], report["elements_added"]], [49, 1])
