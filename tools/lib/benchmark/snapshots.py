@@ -76,7 +76,7 @@ def undo(node: Node) -> str:
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
-    period, seconds = (5, 20) if runner.settings.quick else (60, 180)
+    period, seconds = (5, 20) if runner.settings.quick else (60, 130)
     report.title("Local snapshots")
     report.paragraph(
         f"Three nodes with {KEYS:,} values of {VALUE_SIZE:,} bytes, for {seconds} s at 1,000"
