@@ -2,6 +2,7 @@
 
 import os
 import shutil
+from collections.abc import Sequence
 from typing import Any
 
 from . import servers
@@ -24,7 +25,10 @@ def find() -> str:
         f" and set `{VARIABLE}=DIRECTORY/bin/kvrocks`")
 
 
-def start(programs: Untyped, program: str, cache_mebibytes: int, syncs: bool = False) -> Untyped:
+def start(
+    programs: Untyped, program: str, cache_mebibytes: int, syncs: bool = False,
+    options: Sequence[str] = (),
+) -> Untyped:
     """One server with a worker per core, which writes its WAL and by default does not sync it."""
     directory = programs.new_directory()
     [port] = serving.free_ports(1)
@@ -33,7 +37,7 @@ def start(programs: Untyped, program: str, cache_mebibytes: int, syncs: bool = F
          "--log-dir", "stdout", "--workers", len(os.sched_getaffinity(0)),
          "--rocksdb.block_cache_size", cache_mebibytes,
          "--rocksdb.write_options.disable_wal", "no",
-         "--rocksdb.write_options.sync", "yes" if syncs else "no"],
+         "--rocksdb.write_options.sync", "yes" if syncs else "no", *options],
         directory)
     address = ("127.0.0.1", port)
     serving.wait_until(process, "Kvrocks", lambda: serving.command(address, "PING") == "PONG")

@@ -129,16 +129,21 @@ def run_martlet(nodes: Nodes, keys: int, steps: Steps) -> None:
 
 
 def run_kvrocks(programs: Untyped, keys: int, steps: Steps) -> None:
-    master, replica = (kvrocks.start(programs, kvrocks.find(), 256) for _ in range(2))
+    # With an archive of the WAL, the replica would replay that and copy no files.
+    no_archive = ["--rocksdb.wal_ttl_seconds", "0", "--rocksdb.wal_size_limit_mb", "0"]
+    master, replica = (
+        kvrocks.start(programs, kvrocks.find(), 256, options=no_archive) for _ in range(2))
     source, target = Server(master.addresses[0][1]), Server(replica.addresses[0][1])
     data.write(source, data.sets(keys, VALUE_SIZE, TTL_EVERY))
     time.sleep(10)
     pids = master.pids + replica.pids
     before = data.Usage.of(pids)
     target.call("SLAVEOF", *master.addresses[0])
-    wait_for("a full sync", lambda: target.call("EXISTS", data.key_of(keys - 1)), HOUR)
+    wait_for("a sync", lambda: target.call("EXISTS", data.key_of(keys - 1)), HOUR)
+    # A small run can still be in the live WAL.
+    kind = "WAL replay" if source.info()["sync_full"] == "0" else "full sync"
     folder = Path(target.call("CONFIG", "GET", "dir")[1].decode())
-    steps.add("Kvrocks: full sync", data.Usage.of(pids) - before, pids, [folder])
+    steps.add(f"Kvrocks: {kind}", data.Usage.of(pids) - before, pids, [folder])
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:

@@ -63,7 +63,8 @@ def undo(node: Node) -> str:
             node.call("HSET", f"user:{number}", "visits", 2)
         began = time.monotonic()
         words = ["--json", "restore", f"snapshots@{before}", "--prefix", "user:", "--merge"]
-        report = json.loads(node.martletctl(*words))
+        # Progress lines come first.
+        report = json.loads(node.martletctl(*words).splitlines()[-1])
         seconds = time.monotonic() - began
     for number in range(USERS):
         wanted = [str(number).encode(), b"1" if number % 2 else b"2"]
@@ -76,7 +77,7 @@ def undo(node: Node) -> str:
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
-    period, seconds = (5, 20) if runner.settings.quick else (60, 130)
+    period, seconds = (5, 20) if runner.settings.quick else (60, 300)
     report.title("Local snapshots")
     report.paragraph(
         f"Three nodes with {KEYS:,} values of {VALUE_SIZE:,} bytes, for {seconds} s at 1,000"
@@ -87,7 +88,7 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
             wait_until_settled(nodes)
             data.write(nodes[0], data.sets(KEYS, VALUE_SIZE))
             data.write(nodes[0], (
-                encode("HSET", f"user:{number}", "name", number, "visits", 1)
+                encode("HMSET", f"user:{number}", "name", number, "visits", 1)
                 for number in range(USERS)))
             data.settle(nodes)
             report.table(

@@ -23,6 +23,7 @@ SMALL: dict[str, object] = {
     "shards": 2, "partitions": 64, "memory": "64mb", "disk-floor": "16mb",
     "request-timeout-ms": 10_000, "overload-delay-ms": 0,
 }  # fmt: skip
+VOTERS_MAX = 7
 
 
 class Response(NamedTuple):
@@ -209,7 +210,7 @@ def wait_until_settled(nodes: list[Node]) -> None:
     def is_settled(node: Node) -> bool:
         return (
             not node.get("/v1/transfers")["moving"]
-            and node.metric("martlet_consensus_voters") == len(nodes)
+            and node.metric("martlet_consensus_voters") == min(len(nodes), VOTERS_MAX)
             and node.metric("martlet_writes_held") == 0
         )
 
