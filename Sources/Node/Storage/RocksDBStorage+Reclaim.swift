@@ -25,7 +25,10 @@ extension RocksDBStorage {
     ) throws(StorageError) -> Bool {
         checkOpen()
         let free = try DataDirectory.freeBytes(options.directory)
-        guard free > reclaimBytes else { return false }
+        // After a failed flush, RocksDB resumes only once no background job is left. Until then each
+        // compaction fails and holds its thread for a second, so a series of them would prevent that.
+        guard free > reclaimBytes, try handles.write(WriteBatch(), mayStall: false) != .diskFull
+        else { return false }
         handles.compact(family, from: start, to: end, isForced: isForced)
         _ = try checkSpace()
         return true

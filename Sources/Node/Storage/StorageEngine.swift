@@ -69,7 +69,8 @@ public protocol StorageEngine: AnyObject, Sendable {
     ) throws(StorageError) -> [[UInt8]]
 
     /// Rewrites what is stored from `start` up to `end`, so that replaced and deleted records give
-    /// their space back. Returns false, and does nothing, when even that might fill the disk.
+    /// their space back. Returns false, and does nothing, when even that might fill the disk,
+    /// or a flush has found it full.
     /// Blocks, for as long as it takes to write the range: never on a loop.
     func reclaim(
         _ family: Family, from start: [UInt8], to end: [UInt8]

@@ -220,6 +220,8 @@ enum FullDisk {
         check(
             try storage.write(Sample.batch(0..<100, valueSize: 4096), mayStall: true) == .written,
             "refused on an empty disk")
+        try storage.flush()
+        try storage.put("unflushed", "1")
         try storage.sync()
 
         // Somebody else takes all of it, and what is kept for flushes too.
@@ -236,16 +238,17 @@ enum FullDisk {
         check(storage.spaceState == .exhausted, "says that it takes writes")
         check(try storage.checkSpace() == .exhausted, "forgets that a flush is missing")
 
-        // It tries again by itself.
+        // It tries again by itself, also while one compaction after the other is asked for.
         let deadline = ContinuousClock.now + .seconds(60)
         while try storage.checkSpace() != .ample {
             check(ContinuousClock.now < deadline, "never takes writes again")
+            _ = try storage.rewrite(.objects, from: Sample.key(0), to: Sample.key(50))
             usleep(10_000)
         }
         check(try storage.write(batch, mayStall: true) == .written, "is ready and refuses a write")
         storage.close()
         let reopened = try RocksDBStorage(options(disk))
-        check(try reopened.countKeys() == 101, "keys are missing")
+        check(try reopened.countKeys() == 102, "keys are missing")
         reopened.close()
     }
 
