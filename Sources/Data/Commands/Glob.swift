@@ -2,7 +2,8 @@
 /// literally.
 ///
 /// Matches as Redis' `stringmatchlen` does, but without recursion: only the last star met can still
-/// take more, so the work is bounded by the product of the two sizes whatever the pattern.
+/// take more. If it has to do so too often, all positions in the pattern are followed at once, so a
+/// byte of text costs at most a step for each 64 of them.
 public struct Glob: Sendable, Equatable {
     private enum Part: Sendable, Equatable {
         case star
@@ -25,7 +26,7 @@ public struct Glob: Sendable, Equatable {
         }
     }
 
-    /// With a star, each key may be gone through as often as the pattern is long.
+    /// Of a pattern with a star.
     private static let partsMax = 1024
 
     public let pattern: [UInt8]
@@ -83,6 +84,7 @@ public struct Glob: Sendable, Equatable {
         var index = 0
         /// Behind the last star met, and the first byte that it has not taken.
         var retry: (place: Int, index: Int)?
+        var retriedMax = 4 * text.count + 256 * (sets.count + 16)
         while index < text.count {
             if place < parts.count, parts[place] == .star {
                 place += 1
@@ -92,6 +94,8 @@ public struct Glob: Sendable, Equatable {
                 place += 1
                 index += 1
             } else if let star = retry {
+                retriedMax -= index - star.index
+                guard retriedMax > 0 else { return matchesInParallel(text) }
                 place = star.place
                 index = star.index + 1
                 retry = (star.place, index)
@@ -100,6 +104,40 @@ public struct Glob: Sendable, Equatable {
             }
         }
         return place == parts.count || place == parts.count - 1 && parts[place] == .star
+    }
+
+    /// Shift-And (Baeza-Yates and Gonnet 1992): bit n says that n parts other than stars have matched.
+    private func matchesInParallel(_ text: [UInt8]) -> Bool {
+        let width = parts.count / 64 + 1
+        var states = [UInt64](repeating: 0, count: width)
+        // The states that a star keeps, those that any byte leads to, and those of each byte.
+        var (kept, anyByte, byByte) = (states, states, [UInt64](repeating: 0, count: 256 * width))
+        var last = 0
+        for part in parts {
+            if part != .star { last += 1 }
+            let (word, bit) = (last / 64, UInt64(1) << UInt64(last % 64))
+            switch part {
+            case .star: kept[word] |= bit
+            case .any: anyByte[word] |= bit
+            case .byte(let byte): byByte[Int(byte) * width + word] |= bit
+            case .oneOf:
+                for byte in 0..<256 where isMatch(part, UInt8(byte)) {
+                    byByte[byte * width + word] |= bit
+                }
+            }
+        }
+        states[0] = 1
+        for byte in text {
+            var carry: UInt64 = 0
+            for word in 0..<width {
+                let state = states[word]
+                states[word] =
+                    (state << 1 | carry) & (anyByte[word] | byByte[Int(byte) * width + word])
+                    | state & kept[word]
+                carry = state >> 63
+            }
+        }
+        return states[last / 64] >> UInt64(last % 64) & 1 == 1
     }
 
     /// Whether some text that begins with `prefix` may match.

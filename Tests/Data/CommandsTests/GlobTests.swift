@@ -67,4 +67,13 @@ import Testing
             #expect(ours == theirs, "\(String(decoding: pattern, as: UTF8.self))")
         }
     }
+
+    @Test(arguments: [63, 64, 65, 1_000])
+    func `a pattern that nearly matches everywhere gives the same answers`(size: Int) {
+        let run = String(repeating: "a", count: size)
+        let text = Array((String(repeating: "a", count: 20_000) + "bc").utf8)
+        for (end, isMatch) in [("b?", true), ("[b-d]*c*", true), ("b", false), ("[^b]c", false)] {
+            #expect(Glob("a*" + run + end).matches(text) == isMatch, "\(end)")
+        }
+    }
 }
