@@ -8,10 +8,12 @@ public final class ValueEditor {
     /// Whether `text` is a value that was set, rather than the enclosing editor's text.
     private var isNew = false
     private lazy var children = Array(text.children(of: value))
-    /// The place of each member; added ones follow `children`. Looked up and never iterated.
+    /// The place of each member. Looked up and never iterated.
     private lazy var places: [ArraySlice<UInt8>: Int] = Dictionary(
         zip(children.map { text.bytes[$0.name] }, 0...), uniquingKeysWith: min)
     private var addedNames: [[UInt8]] = []
+    /// They follow `children`. Not in `places`, since changing a lazy property copies it.
+    private var addedPlaces: [ArraySlice<UInt8>: Int] = [:]
     /// By place.
     private var edited: [Int: ValueEditor] = [:]
 
@@ -58,7 +60,7 @@ public final class ValueEditor {
 
     private func place(of selector: JSONPath.Selector) -> Int? {
         if case .name(let name) = selector, text.kind(of: value) == .object {
-            return places[name[...]]
+            return places[name[...]] ?? addedPlaces[name[...]]
         }
         guard case .index(let index) = selector, text.kind(of: value) == .array else { return nil }
         let place = index < 0 ? index + children.count : index
@@ -69,7 +71,7 @@ public final class ValueEditor {
         guard case .name(let name) = selector, text.kind(of: value) == .object else { return nil }
         let place = children.count + addedNames.count
         addedNames.append(name)
-        places[name[...]] = place
+        addedPlaces[name[...]] = place
         return place
     }
 

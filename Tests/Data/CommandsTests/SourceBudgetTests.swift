@@ -18,7 +18,7 @@ import Testing
         return text.hasPrefix("ERR the source keys exceed")
     }
 
-    @Test(arguments: ["SUNION a a", "ZUNION 2 a a", "ZUNIONSTORE b 2 a a"])
+    @Test(arguments: ["SUNION a b", "ZUNION 2 a a", "ZUNIONSTORE b 2 a a"])
     func `a union of too many elements is refused before they are read`(line: String) {
         let size = Reply.integer(3_000_000)
         #expect(isRefusal(step(line, after: [[size, size]])))
@@ -27,7 +27,7 @@ import Testing
     @Test func `a member counts each time that it is looked up`() {
         let member = Reply.bulk([UInt8](repeating: 0, count: 9 << 20))
         let sizes = [Reply.integer(1)] + [Reply](repeating: .integer(2), count: 64)
-        let line = "SDIFF a" + String(repeating: " b", count: 64)
+        let line = "SDIFF a" + (0..<64).map { " b\($0)" }.joined()
         #expect(isRefusal(step(line, after: [sizes, [.set([member])]])))
     }
 

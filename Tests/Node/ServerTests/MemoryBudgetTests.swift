@@ -111,7 +111,7 @@ extension ProcessTests {
             try node.check(line: "MGET" + " k".times(3000), tooLarge)
             try node.check(line: "DCALL R 1 DO MGET" + " m".times(30_000), tooLarge)
             try node.check(line: "BITOP XOR d" + " k".times(3001), nil)
-            try node.check(line: "SUNIONSTORE d" + " s".times(3000), "source keys exceed")
+            try node.check(line: "ZUNIONSTORE d 3000" + " s".times(3000), "source keys exceed")
             try node.check(line: "ZUNION 3000" + " z".times(3000), "source keys exceed")
             for options in [
                 "BY *->f ALPHA", "BY no GET *->f", "BY no GET *->f LIMIT 0 300 STORE d",

@@ -1,6 +1,7 @@
 /// Bounds the work and memory of a command that combines collections, however many it names.
 ///
-/// Sizes are counted as in `Value.storedSize`. A source that is named twice counts twice.
+/// Sizes are counted as in `Value.storedSize`. A sorted set that is named twice counts twice,
+/// since it is added twice.
 struct SourceBudget: Sendable {
     private static let bytesMax = 512 << 20
     private static let elementOverhead = 128

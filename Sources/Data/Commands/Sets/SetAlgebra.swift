@@ -106,17 +106,17 @@ struct SetAlgebra: MultiKeyCommand {
     private var hasBase = false
     /// For a union: the members of `result`.
     private var seen: Set<[UInt8]> = []
-    private var budget: SourceBudget
-    /// The keys of the requests in flight.
-    private var reading: [[UInt8]] = []
+    private var budget = SourceBudget(keys: [])
     /// Nil unless the reply lists a union.
     private var replyBudget: ReplyBudget?
 
     private init(_ combining: Operator, _ output: Output, keys: [[UInt8]]) {
         self.combining = combining
         self.output = output
-        self.keys = keys
-        budget = SourceBudget(keys: combining == .difference ? [] : keys)
+        // A repeated source changes nothing, unless a difference subtracts its first.
+        var named: Set<[UInt8]> = []
+        let first = combining == .difference ? 1 : 0
+        self.keys = keys[..<first] + keys[first...].filter { named.insert($0).inserted }
     }
 
     private init(_ combining: Operator, listing arguments: any RequestArguments) {
@@ -178,7 +178,7 @@ struct SetAlgebra: MultiKeyCommand {
         case .storing(let count): return .finished(.integer(Int64(count)))
         }
         let requests = try nextRequests()
-        reading = requests.map(\.key)
+
         return requests.isEmpty ? finish() : .requests(requests)
     }
 
@@ -214,9 +214,9 @@ struct SetAlgebra: MultiKeyCommand {
 
     private mutating func combine(_ replies: [Reply]) throws(CommandFailure) {
         if hasBase { return try narrow(by: replies) }
-        for (key, reply) in zip(reading, replies) {
+        for reply in replies {
             let members = reply.items.map(\.bulkBytes)
-            try budget.spend(bytes: Value.set(members).storedSize, on: key)
+            try budget.spend(bytes: Value.set(members).storedSize)
             let added = combining == .union ? members.filter { seen.insert($0).inserted } : members
             try replyBudget?.spend(bytes: added.reduce(0) { $0 + $1.count }, values: added.count)
             result += added

@@ -101,6 +101,17 @@ struct PlainCell {
     }
 }
 
+extension PackedItem {
+    /// The timestamp of a cell that has only one removal's marks, read without an allocation.
+    var loneRemovalStamp: Timestamp? {
+        var reader = ByteReader(bytes, in: payloadRange)
+        guard (try? reader.readByte()) == 1 << 1,
+            let event = try? WriteEvent(from: &reader, within: nil), (try? reader.readByte()) == 4
+        else { return nil }
+        return event.stamp
+    }
+}
+
 extension CellEntry {
     private static let (kindWithMarks, kindWithSpan): (UInt8, UInt8) = (3, 5)
 

@@ -40,6 +40,11 @@ extension CellTable {
                 if editsInPlace { items.appendName(of: item) }
                 return
             }
+            if let stamp = item.loneRemovalStamp, stamp > cut, stamp.wallMs > write.rules.stableMs {
+                bounds.note(stamp)
+                if !editsInPlace { items.append(item) }
+                return
+            }
             var cell = Cell(item, type: type)
             let isChanged = cell.reduceToMarks(write, after: cut)
             cell.entries.forEach { bounds.note($0.stamp) }
