@@ -28,6 +28,8 @@ public struct EvaluationInput: Sendable {
     let valueSizeMax: Int
     public var replySizeMax = RequestLimits.replySizeMaxFloor
     private(set) var collectionSizeMax = Object.payloadSizeMax
+    /// A longer string is paged when it is edited in place. Nil below feature level 6.
+    public var plainStringSizeMax: Int?
 
     /// - Parameter string: nil if the key does not exist or has expired.
     public init(string: StringView?, nowMs: UInt64, valueSizeMax: Int = Self.valueSizeMaxOfRedis) {
@@ -84,8 +86,34 @@ public struct EvaluationInput: Sendable {
     @inline(__always)
     func string() throws(CommandFailure) -> StringView? {
         guard let view = typed?.view else { return current }
-        guard case .string(let bytes) = view.contents else { throw .wrongType }
-        return StringView(bytes: bytes, deadlineMs: view.deadlineMs)
+        return StringView(bytes: try bytes(of: view.contents), deadlineMs: view.deadlineMs)
+    }
+
+    private func bytes(of contents: KeyView.Contents) throws(CommandFailure) -> [UInt8] {
+        if case .string(let bytes) = contents { return bytes }
+        guard case .pagedString(let string) = contents else { throw .wrongType }
+        return try bytes(in: 0..<string.count, of: string)
+    }
+
+    /// For a command that needs only a part of a string.
+    func stringRanges() throws(CommandFailure) -> PagedStringView? {
+        if case .pagedString(let string) = contents { return string }
+        return try string().map { PagedStringView(plain: $0.bytes) }
+    }
+
+    /// For a command that rejects strings of more than 64 KiB: it gets just over that much of one.
+    func shortString() throws(CommandFailure) -> [UInt8]? {
+        guard case .pagedString(let string) = contents else { return try string()?.bytes }
+        return string.bytes(in: 0..<min(string.count, 64 << 10 + 1))
+    }
+
+    func bytes(in range: Range<Int>, of string: PagedStringView) throws(CommandFailure) -> [UInt8] {
+        guard string.isPaged, case let sizeMax = max(replySizeMax, valueSizeMax),
+            range.count > sizeMax
+        else { return string.bytes(in: range) }
+        throw CommandFailure(
+            "ERR the command would read more than \(sizeMax) bytes of a string: read it in parts, "
+                + "with GETRANGE")
     }
 
     func hash() throws(CommandFailure) -> HashView? {
@@ -124,11 +152,15 @@ public struct EvaluationInput: Sendable {
         return document
     }
 
-    /// Rejects a string of `size + added` bytes if that exceeds the limit.
+    /// Rejects a string that is written whole if it exceeds the limit.
     @inline(__always)
-    func checkSize(_ size: Int, adding added: Int = 0) throws(CommandFailure) {
-        let (total, overflow) = size.addingReportingOverflow(added)
-        guard !overflow, total <= valueSizeMax else { throw .tooLarge }
+    func checkSize(_ size: Int) throws(CommandFailure) {
+        guard size <= valueSizeMax else { throw .tooLarge }
+    }
+
+    /// How long edits in place can make a string.
+    var stringSizeMax: Int {
+        plainStringSizeMax == nil ? valueSizeMax : SparseString.sizeMax(valueSizeMax: valueSizeMax)
     }
 
     /// Rejects a reply with `count` of the collection's elements if building it would hold the
@@ -186,9 +218,11 @@ public struct EvaluationInput: Sendable {
                 + "\(removalCountMax) elements at a time")
     }
 
-    /// Identifies the state of a large collection; nil for a small one.
+    /// Identifies the state of a large collection or a paged string; nil for any other value.
     var version: [UInt8]? {
-        guard let object = typed?.object, object.isPaged, size > 1 << 20 else { return nil }
+        guard let object = typed?.object,
+            object.collectionType == .string || object.isPaged && size > 1 << 20
+        else { return nil }
         var bytes: [UInt8] = []
         bytes.appendLittleEndian(object.lastingFingerprint)
         return bytes

@@ -1,3 +1,6 @@
+internal import MartletObjects
+internal import MartletRDB
+
 /// The result of parsing a single-key command: how to evaluate it, and what the engine needs to
 /// know to schedule it.
 ///
@@ -81,8 +84,12 @@ struct KeyOperation: Sendable {
 }
 
 extension KeyOperation.Traits {
-    /// Only a string's payload begins with 0.
-    init(restoring payload: [UInt8]) { self = payload.first == 0 ? [] : .unpacksCollection }
+    /// A long string is unpacked into pages.
+    init(restoring payload: [UInt8]) {
+        self =
+            DumpPayload.stringSize(in: payload) ?? .max > SparseString.denseSizeMax
+            ? .unpacksCollection : []
+    }
 }
 
 /// An estimate of the bytes that an operation processes, as a function of the value's size. The
@@ -112,13 +119,6 @@ struct WorkEstimate: Sendable {
 
     static func rewritesValue(adding size: Int) -> WorkEstimate {
         WorkEstimate(fixed: Operation.storingCost * size, perValueByte: Operation.storingCost)
-    }
-
-    /// Rewrites a value that grows to hold `count` bytes at `offset`. A write beyond the largest
-    /// possible value fails without growing it.
-    static func writes(_ count: Int, at offset: Int64) -> WorkEstimate {
-        let end = offset < Int64(EvaluationInput.valueSizeMaxOfRedis) ? Int(offset) + count : 0
-        return WorkEstimate(perValueByte: Operation.storingCost, sizes: end...Int.max)
     }
 
     func bytes(onValueOf size: Int) -> Int {

@@ -26,6 +26,15 @@ public struct KeySummary: Sendable {
     /// Adds the value, or its next part: see `ValueOutline`.
     public mutating func add(_ part: Value) {
         switch part {
+        case .sparseString(let string) where string.count <= SparseString.denseSizeMax:
+            add(.string(string.bytes))
+        case .string(let bytes) where bytes.count > SparseString.denseSizeMax:
+            add(.sparseString(SparseString(bytes)))
+        case .sparseString(let string):
+            type = "string"
+            for page in string.pages {
+                digest = Self.hash([page.bytes], digest, UInt64(page.index))
+            }
         case .string(let bytes):
             type = "string"
             digest = HyperLogLog(bytes: bytes).map { ~xxh3($0.registers) } ?? xxh3(bytes)

@@ -44,6 +44,12 @@ extension Object {
             && view(nowMs: nowMs)?.value == other.view(nowMs: nowMs)?.value
     }
 
+    /// Whether it has the cells of a document or a paged string, shown or not. Only ordinary writes
+    /// check the JSON of the one, and the length and feature level of the other.
+    public var needsOrdinaryWrites: Bool {
+        collections?.tables.contains { $0.type == .document || $0.type == .string } ?? false
+    }
+
     /// Whether this shows what `other` does, by the same events: a context that was read of one
     /// covers the same of both.
     public func stands(for other: Object, nowMs: UInt64) -> Bool {

@@ -2,11 +2,16 @@ internal import MartletEssentials
 
 extension Object {
     /// What a plain command sees at `nowMs`, or nil when the key is absent, deleted or expired.
-    /// It is nil for a collection too, which `view(nowMs:)` shows.
+    /// It is nil too for a collection, and for a paged string beyond `denseSizeMax`, which
+    /// `view(nowMs:)` shows.
     public func visible(nowMs: UInt64) -> StringView? {
         if collections != nil, let table = shownTable {
-            guard table.type == .hyperLogLog, !isExpired(nowMs: nowMs) else { return nil }
-            return StringView(bytes: table.hyperLogLogBytes, deadlineMs: deadlineMs)
+            guard table.type.isString, !isExpired(nowMs: nowMs) else { return nil }
+            guard let string = pagedString else {
+                return StringView(bytes: table.hyperLogLogBytes, deadlineMs: deadlineMs)
+            }
+            guard string.count <= SparseString.denseSizeMax else { return nil }
+            return StringView(bytes: string.bytes(in: 0..<string.count), deadlineMs: deadlineMs)
         }
         if entries.count == 1, case .register(let bytes) = entries[0].content {
             switch entries[0].deadline {

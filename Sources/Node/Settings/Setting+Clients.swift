@@ -46,7 +46,8 @@ extension Setting {
             large one delays other requests on its shard: about 10 ms for 16mb. Repair never rejects
             a value for its size, and the siblings of a key travel in one peer frame, which sets the
             upper limit. A setting of up to 512mb is accepted with a warning and treated as 128mb.
-            It also limits each element of a collection.
+            It also limits each element of a collection. A string that is edited in place can grow
+            to 512mb, unless this is below 16mb.
             """),
         Setting(
             .clients, "collection-max", \.collectionBytesMax, ByteSize(1 << 10...1 << 40),

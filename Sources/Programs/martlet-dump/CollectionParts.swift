@@ -4,7 +4,7 @@ internal import MartletObjects
 internal import MartletPlatform
 internal import MartletRDB
 
-/// Writes a collection that is too large for one `RESTORE`.
+/// Writes a collection or a string that is too large for one command.
 ///
 /// The first command replaces the key, and the last sets its TTL. If a command fails that cannot be
 /// repeated by itself, all of them are sent again from the first.
@@ -30,15 +30,16 @@ struct CollectionParts {
     /// Whether a stream has entries with a repeated ID, which `XADD` cannot write.
     private var dropsEntries = false
 
-    /// Nil for a string or a document, or if the value or one of its elements is too large for the
-    /// cluster.
+    /// Nil for a document, or if the value or one of its elements is too large for the cluster.
     ///
     /// - Parameter shiftsFieldExpiry: see `DeferredExpiry`.
     init?(
         _ value: SpooledValue, key: [UInt8], deadlineMs: UInt64?, shiftsFieldExpiry: Bool = false,
         limits: ServerLimits
     ) async throws {
-        guard let last = value.last, last.hasParts else { return nil }
+        guard let last = value.last,
+            last.isString ? (1...limits.stringSizeMax).contains(last.length) : last.hasParts
+        else { return nil }
         (self.value, self.last, self.key) = (value, last, key)
         (self.deadlineMs, self.shiftsFieldExpiry) = (deadlineMs, shiftsFieldExpiry)
         partSizeMax = min(Self.partSizeMax, limits.commandSizeMax / 2)
@@ -161,7 +162,8 @@ struct CollectionParts {
 
     private func commands(adding part: Value) -> [Words] {
         switch part {
-        case .string, .document: return []
+        case .document: return []
+        case .string, .sparseString: return commands(writing: part.sparse?.pages ?? [])
         case .list(let elements): return commands("RPUSH", elements.lazy.map { [$0] })
         case .set(let members): return commands("SADD", members.lazy.map { [$0] })
         case .sortedSet(let members):
@@ -189,6 +191,19 @@ struct CollectionParts {
             }
             commands[commands.count - 1] += element
             size += added
+        }
+        return commands
+    }
+
+    /// One command for each run of consecutive pages.
+    private func commands(writing pages: [SparseString.Page]) -> [Words] {
+        var (commands, end) = ([Words](), 0)
+        for page in pages {
+            if page.offset != end || commands.last?[3].count ?? .max >= partSizeMax {
+                commands.append(words("SETRANGE", page.offset, ""))
+            }
+            commands[commands.count - 1][3] += page.bytes
+            end = page.end
         }
         return commands
     }

@@ -13,15 +13,17 @@ struct LargeKey {
 }
 
 extension Martlet {
-    /// Nil if the key is not a collection, or no longer exists.
-    func readCollection(_ key: Key) async throws -> LargeKey? {
+    /// Nil if the key has no parts, or no longer exists.
+    ///
+    /// - Parameter takesString: whether a string is read too, without its siblings.
+    func readCollection(_ key: Key, takesString: Bool = false) async throws -> LargeKey? {
         try await insist {
             var found: LargeKey?
             var isComplete = false
             do {
                 try await watch(key, attemptsMax: 1) { watching, _ in
                     (found, isComplete) = try await CollectionReader(client: watching, key: key)
-                        .readKey()
+                        .readKey(takesString: takesString)
                 }
             } catch let error as ClientError where error.code == .conflict {
                 found?.hasChanged = true
@@ -46,10 +48,11 @@ struct CollectionReader {
     var repeatsElements = false
     let call: ([any StoredValue]) async throws -> Response
 
-    /// It has no parts unless the type is that of a collection.
+    /// It has no parts unless the type is that of a string or a collection.
     func readValue(ofType type: String?) async throws -> SpooledValue {
         let value = SpooledValue()
         switch type {
+        case "string": try await value.append(readString())
         case "hash": try await scanFields { try value.append(.hash($0)) }
         case "set":
             try await scan("SSCAN", stride: 1) { try value.append(.set($0.map { try $0.bytes })) }
@@ -67,8 +70,9 @@ struct CollectionReader {
         return value
     }
 
-    fileprivate func readKey() async throws -> (LargeKey?, isComplete: Bool) {
-        let value = try await readValue(ofType: call(["TYPE", key]).text)
+    fileprivate func readKey(takesString: Bool) async throws -> (LargeKey?, isComplete: Bool) {
+        let type = try await call(["TYPE", key]).text
+        let value = try await readValue(ofType: type == "string" && !takesString ? nil : type)
         guard let last = value.last else { return (nil, true) }
         let expiryMs = try await call(["PEXPIRETIME", key]).number
         guard expiryMs != -2 else { return (nil, true) }
@@ -129,6 +133,18 @@ struct CollectionReader {
             }
             if !fields.isEmpty { try await take(fields) }
         }
+    }
+
+    /// It is one part, since memory holds the longest.
+    private func readString() async throws -> Value {
+        var string = SparseString()
+        for start in try await stride(from: 0, to: Int(call(["STRLEN", key]).number), by: partSize)
+        {
+            string.append(
+                try await call(["GETRANGE", key, start, start + partSize - 1]).bytes[...], at: start
+            )
+        }
+        return Value(string)
     }
 
     private func readList(into value: SpooledValue) async throws {

@@ -65,11 +65,7 @@ struct DatabaseReader: Sendable {
             }
             for name in page.large {
                 do {
-                    if let key = try await client.readCollection(name) {
-                        try await takeLarge(key)
-                    } else if let key = try await readWhole(name) {
-                        try take([key], nil)
-                    }
+                    try await readLarge(name, take: { try take($0, nil) }, takeLarge: takeLarge)
                 } catch let error as ClientError {
                     throw Failure.failed("'\(name)' cannot be read: \(error)")
                 }
@@ -89,13 +85,25 @@ struct DatabaseReader: Sendable {
             try await readNextGroup(of: &page)
             try await take(page.keys)
         }
-        for name in page.large {
-            if let key = try await client.readCollection(name) {
-                try await takeLarge(key)
-            } else if let key = try await readWhole(name) {
-                try await take([key])
+        for name in page.large { try await readLarge(name, take: take, takeLarge: takeLarge) }
+    }
+
+    /// A string is read in parts only if it does not fit a reply, and then has no siblings.
+    private func readLarge(
+        _ name: Key, take: ([DumpedKey]) async throws -> Void,
+        takeLarge: (LargeKey) async throws -> Void
+    ) async throws {
+        if let key = try await client.readCollection(name) { return try await takeLarge(key) }
+        let whole: DumpedKey?
+        do {
+            whole = try await readWhole(name)
+        } catch let error as ClientError where error.code == .invalid {
+            guard let key = try await client.readCollection(name, takesString: true) else {
+                throw error
             }
+            return try await takeLarge(key)
         }
+        if let whole { try await take([whole]) }
     }
 
     /// Further groups are read in turn, which bounds the memory.

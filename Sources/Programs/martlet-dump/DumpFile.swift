@@ -42,7 +42,7 @@ struct DumpedKey {
     let deadlineMs: UInt64
     /// Of a string or a HyperLogLog; the first is what `GET` shows.
     let siblings: [[UInt8]]
-    /// A hash, set, sorted set, list or stream.
+    /// Any other value, also a sparse string.
     let collection: Value?
 
     init(name: [UInt8], record: [UInt8], database: Int) throws(DecodingError) {
@@ -53,8 +53,9 @@ struct DumpedKey {
         context = ContextToken.encode(object.sighting, of: name, database: UInt8(database))
         deadlineMs = object.deadlineMs ?? 0
         // As it was when it was read, which was before its deadline.
-        siblings = object.siblings(nowMs: 0)
-        collection = siblings.isEmpty ? object.view(nowMs: 0)?.value : nil
+        let value = object.collectionType == nil ? nil : object.view(nowMs: 0)?.value
+        if case .string? = value { collection = nil } else { collection = value }
+        siblings = collection == nil ? object.siblings(nowMs: 0) : []
     }
 
     init(name: [UInt8], part: Part, deadlineMs: UInt64, elements: Value?) {

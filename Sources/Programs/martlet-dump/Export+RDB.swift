@@ -13,7 +13,11 @@ extension Export {
             for reader in readers {
                 if reader.database != 0 { writer.select(database: UInt8(reader.database)) }
                 try await reader.readAll(from: DatabaseReader.firstCursor) { keys, _ in
-                    for key in keys { append(key, to: &writer, version, &progress) }
+                    for key in keys {
+                        append(key, to: &writer, version, &progress)
+                        // A sparse string can be far larger in the file than here.
+                        if key.collection?.isString == true { try file.write(writer.take()) }
+                    }
                     try file.write(writer.take())
                 } takeLarge: { key in
                     let value = key.value

@@ -161,9 +161,11 @@ struct Import {
         for key in keys {
             let deadlineMs = key.deadlineMs > 0 ? key.deadlineMs : nil
             guard let value = key.collection,
-                case let words = value.command(writing: key.name, deadlineMs: deadlineMs),
-                !limits.accepts(OrderedWrites.Write(arguments: words, keys: [key.name]))
-                    || !limits.unpacks(value)
+                !limits.unpacks(value)
+                    || !limits.accepts(
+                        OrderedWrites.Write(
+                            arguments: value.command(writing: key.name, deadlineMs: deadlineMs),
+                            keys: [key.name]))
             else {
                 rest.append(key)
                 continue

@@ -105,7 +105,8 @@ extension DumpedKey {
 
     private var typeName: String {
         switch collection {
-        case nil, .string: part == nil ? "string" : "list"
+        case nil: part == nil ? "string" : "list"
+        case .string, .sparseString: "string"
         case .hash: "hash"
         case .set: "set"
         case .sortedSet: "zset"
@@ -118,6 +119,11 @@ extension DumpedKey {
     private var elements: JSON {
         switch collection {
         case nil, .string: .null
+        case .sparseString(let string):
+            .array(
+                string.pages.map {
+                    ["offset": .integer($0.offset), "bytes": .string($0.bytes.percentEncoded)]
+                })
         case .set(let elements), .list(let elements): Self.json(elements)
         case .hash(let fields):
             .array(

@@ -14,6 +14,8 @@ struct ServerLimits {
     private static let growthMax = 128
 
     let valueSizeMax: Int
+    /// Of a string that is written in parts.
+    let stringSizeMax: Int
     let collectionSizeMax: Int
     let commandSizeMax: Int
 
@@ -22,6 +24,9 @@ struct ServerLimits {
         // Earlier releases limit collections by `value-max`.
         collectionSizeMax = try await client.sizeSetting("collection-max", else: valueSizeMax)
         commandSizeMax = try await client.sizeSetting("client-query-buffer-limit")
+        let level = try? await client.infoFields()["feature_level"].flatMap { Int($0) }
+        stringSizeMax =
+            level ?? 0 >= 6 ? SparseString.sizeMax(valueSizeMax: valueSizeMax) : valueSizeMax
     }
 
     /// For a user who may not ask: the default of `value-max`, for all sizes.
@@ -29,7 +34,7 @@ struct ServerLimits {
 
     private init(sizeMax: Int) {
         (valueSizeMax, collectionSizeMax) = (sizeMax, sizeMax * Self.growthMax)
-        commandSizeMax = sizeMax
+        (commandSizeMax, stringSizeMax) = (sizeMax, sizeMax)
     }
 
     /// Whether the cluster stores every value of this type that takes so many bytes in Redis.
@@ -42,12 +47,15 @@ struct ServerLimits {
     /// Whether the cluster stores a value of this size.
     func fits(_ value: Value) -> Bool {
         if case .string(let bytes) = value { return bytes.count <= valueSizeMax }
+        if case .sparseString(let string) = value, string.count > stringSizeMax { return false }
         if case .document = value { return value.storedSize <= valueSizeMax }
         return value.storedSize <= collectionSizeMax
     }
 
-    /// Whether a node unpacks the value from one `RESTORE`. Only a stream's payload is packed.
+    /// Whether one `RESTORE` will do. A stream's payload may expand too far, and a sparse string
+    /// may be stored with its zeros.
     func unpacks(_ value: Value) -> Bool {
+        if case .sparseString = value { return false }
         guard case .stream = value else { return true }
         let limits = DumpPayload.CommandLimits(valueSizeMax: valueSizeMax)
         return (try? DumpPayload.decode(DumpPayload.encode(value), sizeMax: .max, command: limits))

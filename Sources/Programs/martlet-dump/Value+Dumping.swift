@@ -20,6 +20,7 @@ extension Value {
     var size: Int {
         switch self {
         case .string(let bytes): bytes.count
+        case .sparseString(let string): string.count
         case .hash(let fields): fields.reduce(0) { $0 + $1.name.count + $1.value.count }
         case .set(let elements), .list(let elements): elements.reduce(0) { $0 + $1.count }
         case .sortedSet(let members): members.reduce(0) { $0 + $1.member.count }
@@ -34,6 +35,7 @@ extension Value {
     var length: Int {
         switch self {
         case .string(let bytes): bytes.count
+        case .sparseString(let string): string.count
         case .hash(let fields): fields.count
         case .set(let elements), .list(let elements): elements.count
         case .sortedSet(let members): members.count
@@ -44,7 +46,7 @@ extension Value {
 
     var lengthCommand: String {
         switch self {
-        case .string: "STRLEN"
+        case .string, .sparseString: "STRLEN"
         case .hash: "HLEN"
         case .set: "SCARD"
         case .list: "LLEN"
@@ -58,9 +60,11 @@ extension Value {
     var hasParts: Bool {
         switch self {
         case .string, .document: false
-        case .hash, .set, .list, .sortedSet, .stream: true
+        case .sparseString, .hash, .set, .list, .sortedSet, .stream: true
         }
     }
+
+    var isString: Bool { lengthCommand == "STRLEN" }
 
     var isStream: Bool { if case .stream = self { true } else { false } }
 

@@ -135,7 +135,7 @@ public struct RDBInput {
                 try skip(compressedSize)
                 return nil
             }
-            guard let bytes = LZF.decompress(try readBytes(compressedSize), size: Int(size)) else {
+            guard let bytes = try LZF.decompress(readBytes(compressedSize), size: Int(size)) else {
                 throw RDBError.corrupt("invalid LZF data")
             }
             return bytes

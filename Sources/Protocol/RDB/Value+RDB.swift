@@ -13,7 +13,7 @@ extension Value {
 
     func typeCode(in version: RDBVersion, partOf outline: ValueOutline) -> TypeCode {
         switch self {
-        case .string: .string
+        case .string, .sparseString: .string
         case .list: .list
         case .set: .set
         case .sortedSet: .sortedSet
@@ -60,6 +60,7 @@ extension [UInt8] {
         }
         switch value {
         case .string(let bytes): appendRDB(string: bytes)
+        case .sparseString(let string): appendRDB(string)
         case .list(let elements), .set(let elements):
             for element in elements { appendRDB(string: element) }
         case .sortedSet(let members):

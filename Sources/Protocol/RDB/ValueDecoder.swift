@@ -35,6 +35,9 @@ struct ValueDecoder {
     private mutating func decode(_ type: TypeCode, from input: inout RDBInput) throws -> RDBContents
     {
         switch type {
+        case .string where try input.peekStringSize() > SparseString.denseSizeMax:
+            return try input.readSparseString(within: &budget).map { .value(.sparseString($0)) }
+                ?? .tooLarge
         case .string:
             let bytes = try budget.readString(from: &input)
             return budget.isExceeded ? .tooLarge : .value(.string(bytes))

@@ -21,7 +21,7 @@ public struct ValueOutline: Sendable {
     public mutating func add(_ part: Value) {
         partCount += 1
         switch part {
-        case .string, .document: break
+        case .string, .sparseString, .document: break
         case .list(let elements), .set(let elements): count += elements.count
         case .sortedSet(let members): count += members.count
         case .hash(let fields):

@@ -5,7 +5,7 @@ struct CommandGenerator {
     enum Family: String, CaseIterable {
         case set, strings, ranges, counters, decimals, bits, fields, expiry, keys, several,
             transfers,
-            subsequences, inspection, nonsense
+            subsequences, inspection, nonsense, pages
     }
 
     let family: Family
@@ -29,6 +29,7 @@ struct CommandGenerator {
         case .subsequences: words = subsequences()
         case .inspection: words = inspection()
         case .nonsense: words = nonsense()
+        case .pages: words = pages()
         }
         return words.map { word in
             // Names and options in any case; a few bytes that are no text.
@@ -209,6 +210,39 @@ struct CommandGenerator {
             ]
         }
         return words
+    }
+
+    /// Near the ends of pages, on both sides of the size from which a string is paged.
+    private mutating func pages() -> [String] {
+        func byte() -> Int {
+            pick([0, 1, 2, 7, 8, 9, 20]) * 1024 + Int.random(in: -2...2, using: &random)
+        }
+        func bit() -> String { "\(8 * byte() + Int.random(in: 0..<8, using: &random))" }
+        func end() -> String { "\(random.oneIn(3) ? -byte() : byte())" }
+        let (key, other) = (pick(["a", "b", "c"]), pick(["a", "b", "c"]))
+        let text = String(
+            repeating: pick(["\u{0}", "x", "\u{ff}"]), count: pick([1, 3, 1024, 2500]))
+        let value = pick(["0", "1"])
+        return pick([
+            ["SETBIT", key, bit(), value], ["SETBIT", key, bit(), "1"], ["GETBIT", key, bit()],
+            ["SETRANGE", key, "\(byte())", text], ["APPEND", key, text], ["STRLEN", key],
+            ["GETRANGE", key, end(), end()], ["GET", key], ["BITCOUNT", key],
+            ["BITCOUNT", key, end(), end()], ["BITCOUNT", key, bit(), bit(), "BIT"],
+            ["BITPOS", key, value], ["BITPOS", key, value, end()],
+            ["BITPOS", key, value, bit(), bit(), "BIT"],
+            [
+                "BITFIELD", key, "SET", "i64", bit(), "-1", "INCRBY", "u5", bit(), "9", "GET",
+                "u63", bit(),
+            ],
+            ["BITOP", pick(["AND", "OR", "XOR"]), "c", key, other], ["BITOP", "NOT", key, other],
+            pick([
+                ["DEL", key], ["SET", key, text], ["GETDEL", key],
+                ["SET", key, text, "KEEPTTL", "GET"],
+            ]),
+            pick([["RENAME", key, other], ["COPY", key, other, "REPLACE"], ["MGET", key, other]]),
+            pick([["INCR", key], ["PFADD", key + "x", "x"], ["TYPE", key], ["LPOP", key]]),
+            pick([["PEXPIREAT", key, "\(nowMs + 7_200_000)"], ["PEXPIRETIME", key]]),
+        ])
     }
 
     private mutating func expiry() -> [String] {

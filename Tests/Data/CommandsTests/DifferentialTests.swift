@@ -51,6 +51,9 @@ struct DifferentialTests {
         _ = try redis.answer([Array("FLUSHALL".utf8)])
         let theirs = try redis.answer(commands.flatMap(encodeCommand), replies: commands.count)
         var store = ModelStore(nowMs: start)
+        store.collectionSizeMax = .max
+        // Plain strings only, the default, and nearly all paged.
+        store.plainStringSizeMax = [nil, 8 << 10, 8 << 10, 44][Int(seed % 4)]
         let encoder = ReplyEncoder(version: .two)
         var ours: [UInt8] = []
         for (index, command) in commands.enumerated() {

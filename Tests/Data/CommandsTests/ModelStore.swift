@@ -14,6 +14,8 @@ struct ModelStore {
     var nowMs: UInt64
     var replySizeMax = RequestLimits.replySizeMaxFloor
     var collectionSizeMax = Self.valueSizeMax
+    var valueSizeMax = Self.valueSizeMax
+    var plainStringSizeMax: Int?
 
     init(nowMs: UInt64) { self.nowMs = nowMs }
 
@@ -49,9 +51,10 @@ struct ModelStore {
         }
         var object = objects.removeValue(forKey: request.key) ?? Object()
         var input = EvaluationInput(
-            object, nowMs: nowMs, valueSizeMax: Self.valueSizeMax,
+            object, nowMs: nowMs, valueSizeMax: valueSizeMax,
             collectionSizeMax: collectionSizeMax, randomSeed: requestCount)
         input.replySizeMax = replySizeMax
+        input.plainStringSizeMax = plainStringSizeMax
         let outcome = request.operation.evaluate(input)
         if let mutation = outcome.mutation {
             let actor = Actor(rawValue: 1 << 48)

@@ -52,15 +52,17 @@ import Testing
     @Test(arguments: ["AND", "OR", "XOR"])
     func `BITOP reads a few sources at a time, as large as they are`(name: String) throws {
         let values = (0..<12).map { index in
-            [UInt8](repeating: UInt8(3 * index + 1), count: 1 << 20 + index % 3)
+            [UInt8](repeating: UInt8(3 * index + 129), count: 1 << 20 + index % 3)
         }
         let keys = values.indices.map { "k\($0)" }.joined(separator: " ")
         var plan = try plan("BITOP \(name) d \(keys)")
         var read = 0
         var step = plan.advance(replies: [])
-        while case .requests(let requests) = step, requests[0].operation == .get {
+        while case .requests(let requests) = step, requests[0].operation.kind == .read {
             #expect(requests.count <= 4)
-            let replies = requests.indices.map { Reply.bulk(values[read + $0]) }
+            let replies = requests.indices.map {
+                Reply.array([.bulk(values[read + $0]), .integer(-1)])
+            }
             read += requests.count
             step = plan.advance(replies: replies)
         }

@@ -40,6 +40,17 @@ struct CollectionModel {
                 DocumentValue.rootName, value: DocumentValue.emptyObject, deadline: .remove)
             return .document(
                 (value == nil ? [root] : []) + (0..<count).map { _ in edit(document: &members) })
+        case .string:
+            var bytes = value?.sparse?.bytes ?? []
+            let pages = Set((0..<count).map { _ in number(0..<40) }).sorted().map {
+                SparseString.Page(index: $0, bytes: name() + name())
+            }
+            for page in pages {
+                bytes.pad(to: page.end)
+                bytes.replaceSubrange(page.offset..<page.end, with: page.bytes)
+            }
+            value = Value(SparseString(bytes))
+            return .string(StringEdits(pages, .edited))
         case .hyperLogLog:
             // Not a sketch, since the union of two is slow in debug builds.
             let bytes = name()

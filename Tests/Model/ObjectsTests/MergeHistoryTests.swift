@@ -44,6 +44,8 @@ import Testing
         Family("list", .add(.list), .remove(.list), .delete, short, persist),
         Family("stream", .add(.stream), .delete, short, persist),
         Family("HyperLogLog", .add(.hyperLogLog), .delete, short),
+        Family("paged string", .add(.string), .delete, short, persist),
+        Family("replaced pages", after: [.add(.string)], .add(.string), .set, .delete, short),
         Family("types", incr, .set, hincr, .add(.list), .delete, short),
         Family("timed types", after: [hincr, short], incr, hincr, .add(.set), persist),
     ]

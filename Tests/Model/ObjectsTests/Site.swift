@@ -27,6 +27,7 @@ struct Site {
         switch value {
         case nil: return nil
         case .string(let bytes): words = [text(bytes)]
+        case .sparseString(let string): words = string.pages.map { text($0.bytes) }
         case .hash(let fields): words = fields.map { "\(text($0.name))=\(text($0.value))" }
         case .set(let members): words = members.map(text).sorted()
         case .sortedSet(let members): words = members.map { "\(text($0.member))=\($0.score)" }

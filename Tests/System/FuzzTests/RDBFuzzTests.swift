@@ -24,6 +24,7 @@ import Testing
         }
         return switch value {
         case .string(let bytes): isValid(names: [bytes])
+        case .sparseString(let string): string.pages.count * SparseString.pageSize <= Self.sizeMax
         case .list(let elements): isValid(names: [], values: elements)
         case .set(let members): isValid(names: members)
         case .hash(let fields): isValid(names: fields.map(\.name), values: fields.map(\.value))

@@ -97,6 +97,17 @@ class Snapshots(Case):
         self.assertIn("Restored index", first.martletctl("restore", "snapshots", "--database", 0))
         self.assertEqual(first.call("HGET", "p:1", "name"), b"ann")
 
+    def test_paged_strings_return(self):
+        node = self.cluster(1, **{"snapshot-period": 3600})[0]
+        text = os.urandom(1_500_000)
+        node.call("SETBIT", "sparse", 2**32 - 1, 1)
+        node.call("SETRANGE", "dense", 20_000_000, text)
+        node.call("FLUSHALL")
+        self.assertEqual(self.restore(node, "snapshots", "--all")["keys_restored"], 2)
+        self.assertEqual(node.call("BITPOS", "sparse", 1), 2**32 - 1)
+        self.assertEqual(node.call("GETRANGE", "dense", 19_999_999, -1), b"\0" + text)
+        self.assertLess(node.call("MEMORY", "USAGE", "sparse"), 2000)
+
     def test_a_flush_needs_its_snapshot_unless_the_disk_is_low(self):
         [node] = self.cluster(1, **{"snapshot-period": 3600})
         node.call("SET", "key", "value")

@@ -1,12 +1,15 @@
 """The `proportion` section: commands whose arguments multiply each other, at two sizes."""
 
 import json
+import random
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
+from statistics import median
 
-from harness.checks import ReplyError
+from harness.checks import Failure, ReplyError, expect
 from harness.nodes import Node, wait_until_settled
 from harness.resp import Word
 
@@ -48,29 +51,63 @@ def cost(node: Node, name: str, *words: Word) -> Figures:
         f"{name}: refused": len(refusals)}
 
 
-def collected(build: Build, size: float, _: bool) -> Figures:
-    """Counters that a job reads and deletes, with one of three nodes down."""
-    count = int(120 * size)
-    with scale.nodes_of(build) as nodes:
-        first, second, third = members = nodes.cluster(3)
+def rounds(
+    build: Build, size: float, label: str, collect: Callable[[Node, list[str]], object],
+    mode: str = "ordered",
+) -> Figures:
+    """Clients count 100 new fields in each round, which a job then takes away."""
+    with scale.nodes_of(build, consistency_mode=mode) as nodes:
+        first, second, _ = members = nodes.cluster(3)
         wait_until_settled(members)
-        third.kill()
-        time.sleep(5)
-
-        def collect() -> None:
-            first.call("HGETALL", "views")
-            first.call("DEL", "views")
-
+        if mode == "ordered":
+            members.pop().kill()
+            time.sleep(5)
         usages = []
-        for turn in range(count):
-            for number in range(100):
-                second.call("HINCRBY", "views", f"{turn}:{number}", 1)
-            usages.append(data.spent([first, second], collect))
-    last = sorted(usages[-5:], key=lambda usage: usage.written)[2]
+        for turn in range(int(120 * size)):
+            fields = [f"{turn}:{number}" for number in range(100)]
+            for field in fields:
+                second.call("HINCRBY", "views", field, 1)
+            usages.append(data.spent(members, partial(collect, first, fields)))
     return {
-        "rounds of 100 `HINCRBY`s, `HGETALL` and `DEL`": count,
-        "ms of the last `HGETALL` and `DEL`": 1000 * last.seconds,
-        "KB that they write and send": last.written / 1000}
+        f"{label}: ms": 1000 * median(usage.seconds for usage in usages[-5:]),
+        f"{label}: KB written and sent": median(usage.written for usage in usages[-5:]) / 1000}
+
+
+def collected(build: Build, size: float, _: bool) -> Figures:
+    def delete(node: Node, _: list[str]) -> None:
+        node.call("HGETALL", "views")
+        node.call("DEL", "views")
+
+    def remove(node: Node, fields: list[str]) -> None:
+        node.call("HDEL", "views", *fields)
+
+    return {
+        "rounds of 100 `HINCRBY`s": int(120 * size),
+        **rounds(build, size, "`HGETALL` and `DEL`, a node down", delete),
+        **rounds(build, size, "`HGETALL` and `DEL`, `available`", delete, "available"),
+        **rounds(build, size, "`HDEL`, `available`", remove, "available")}
+
+
+def bits(build: Build, size: float, _: bool) -> Figures:
+    """A Bloom filter with seven bits for each item, on three nodes."""
+    length, items, choices = int(1_200_000 * size), 300, random.Random(1)
+    with scale.nodes_of(build) as nodes:
+        members = nodes.cluster(3)
+        wait_until_settled(members)
+        members[0].call("SET", "filter", bytes(length))
+
+        before = [data.Usage.of([member.process.pid]) for member in members]
+        with members[0].connect() as connection:
+            for _bit in range(7 * items):
+                connection.call("SETBIT", "filter", choices.randrange(8 * length), 1)
+        usages = [
+            data.Usage.of([member.process.pid]) - usage
+            for member, usage in zip(members, before, strict=True)]
+    written = [usage.written / 1000 / items for usage in usages]
+    return {
+        "MB of the filter": length / MB, "ms for seven bits": 1000 * usages[0].seconds / items,
+        "KB that a replica writes for them": min(written),
+        "KB that their coordinator writes and sends": max(written)}
 
 
 def paths(build: Build, size: float, _: bool) -> Figures:
@@ -89,6 +126,27 @@ def paths(build: Build, size: float, _: bool) -> Figures:
                 *(f"$.p{number}" + ".a" * 2000 for number in range(int(3000 * size))))}
 
 
+def stored_key(node: Node, key: str, text: str) -> Figures:
+    """Indexes a key that exists already, and restarts the node."""
+    node.call("FT.DROPINDEX", "index")
+    node.call("HSET", key, "a", text, "b", text, "c", text)
+    Path(f"/proc/{node.process.pid}/clear_refs").write_text("5")
+    before = data.processes.memory_bytes(node.process.pid)[1]
+    name = "`FT.CREATE` on three such fields"
+    try:
+        node.call("FT.CREATE", "later", "SCHEMA", "a", "TEXT", "b", "TEXT", "c", "TEXT")
+        time.sleep(5)
+        expect("matches", node.call("FT.SEARCH", "later", "@c:w8999", "NOCONTENT")[0], 1)
+        added = data.processes.memory_bytes(node.process.pid)[1] - before
+        node.kill()
+        node.start()
+    except (OSError, Failure):
+        if node.process.poll() is None:
+            raise
+        return {f"{name}: MB of memory": ADDRESS_SPACE / MB, f"{name}: node exits": 1}
+    return {f"{name}: MB of memory": added / MB, f"{name}: node exits": 0}
+
+
 def terms(build: Build, size: float, _: bool) -> Figures:
     text = " ".join(f"w{number}" for number in range(9000))
     query = "@tag:{" + "|".join(["$p"] * int(10_000 * size)) + "}"
@@ -100,11 +158,12 @@ def terms(build: Build, size: float, _: bool) -> Figures:
                 "PARAMS", 2, "p", "x" * 32_000, "DIALECT", 2),
             **cost(
                 node, "`HSET` of 9,000 words under a long key", "HSET", "k" * int(30_000 * size),
-                "text", text)}
+                "text", text),
+            **stored_key(node, "s" * int(30_000 * size), text)}
 
 
 ROWS: dict[str, Callable[[Build, float, bool], Figures]] = {
-    "collected": collected, "paths": paths, "terms": terms}
+    "collected": collected, "bits": bits, "paths": paths, "terms": terms}
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:

@@ -539,6 +539,57 @@ class Following(Migrating):
             self.assertNotIn(b"cret", path.read_bytes())
 
 
+class Bitmaps(Migrating):
+    """Strings beyond `value-max`, which the cluster stores as pages."""
+
+    BITS = {"long": [7, 100_000, 150_000_000], "short": [3, 900_000], "tail": [140_000_000]}
+
+    def expect_bits(self, server: Node | Redis) -> None:
+        for key, bits in self.BITS.items():
+            self.assertEqual(server.call("STRLEN", key), bits[-1] // 8 + 1)
+            self.assertEqual(server.call("BITCOUNT", key), len(bits))
+            self.assertEqual([server.call("GETBIT", key, bit) for bit in bits], [1] * len(bits))
+        self.assertGreater(server.call("TTL", "long"), 0)
+
+    def test_they_come_from_a_redis_and_go_back(self) -> None:
+        source, node = self.redis(), self.cluster()
+        source.call("SETBIT", "long", 150_000_000, 1)
+        source.call("EXPIRE", "long", 9000)
+        self.follow(source.url)
+        self.catch_up(source)
+        source.call("SETBIT", "other", 140_000_000, 1)
+        source.call("RESTORE", "tail", 0, source.call("DUMP", "other"))
+        for key, bits in self.BITS.items():
+            for bit in bits:
+                source.call("SETBIT", key, bit, 1)
+        self.catch_up(source)
+        self.assertIn("no difference", self.tool("verify"))
+        self.cut_over()
+        self.expect_bits(node)
+        self.assertLess(node.call("MEMORY", "USAGE", "long"), 5000)
+
+        target = self.redis()
+        node.martletctl("keyspace", "set", "", "changes=1h")
+        self.mirror(target)
+        self.expect_bits(target)
+        for name, options in [("dump", []), ("rdb", ["--format", "rdb"])]:
+            run(DUMP, "export", "--node", node.address, *options, self.folder / name)
+            node.call("DEL", *self.BITS)
+            run(DUMP, "import", "--node", node.address, self.folder / name)
+            self.expect_bits(node)
+
+    @soak_only
+    def test_one_that_fits_no_reply_is_exported_in_parts(self) -> None:
+        node, part = self.cluster(), os.urandom(1 << 20)
+        for number in range(70):
+            node.call("SETRANGE", "dense", number << 21, part)
+        run(DUMP, "export", "--node", node.address, self.folder / "dump")
+        node.call("DEL", "dense")
+        run(DUMP, "import", "--node", node.address, self.folder / "dump")
+        self.assertEqual(node.call("BITCOUNT", "dense"), 70 * int.from_bytes(part).bit_count())
+        self.assertEqual(node.call("GETRANGE", "dense", 69 << 21, -1), part)
+
+
 class Disguised(Migrating):
     """A Redis behind a `Facade`."""
 

@@ -83,8 +83,7 @@ enum BitmapCommands {
         return KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
             // The largest offset in Redis' longest string.
             guard offset <= UInt32.max else { throw CommandFailure.invalidBitOffset }
-            let bytes = try input.string()?.bytes ?? []
-            return Outcome(.integer(bytes.hasBit(Int(offset)) ? 1 : 0))
+            return Outcome(.integer(try input.stringRanges()?.hasBit(Int(offset)) == true ? 1 : 0))
         }
     }
 
@@ -92,30 +91,33 @@ enum BitmapCommands {
         let offset = try bitOffset(arguments.argument(2))
         let isOn = bitValue(arguments.integer(3))
         return KeyOperation(
-            .readModifyWrite, workload: .writes(1, at: offset >> 3), traits: .mayBeRedundant
+            .readModifyWrite, traits: .mayBeRedundant
         ) {
             input throws(CommandFailure) in
             try check(offset, input)
             guard let isOn else {
                 throw CommandFailure("ERR bit is not an integer or out of range")
             }
-            return writeBit(Int(offset), isOn, try input.string()?.bytes ?? [])
+            return try writeBit(Int(offset), isOn, input)
         }
     }
 
-    private static func writeBit(_ offset: Int, _ isOn: Bool, _ old: [UInt8]) -> Outcome {
-        let wasOn = old.hasBit(offset)
-        var bytes = old
-        bytes.pad(to: offset >> 3 + 1)
-        let mask: UInt8 = 0x80 >> UInt8(offset & 7)
-        if isOn { bytes[offset >> 3] |= mask } else { bytes[offset >> 3] &= ~mask }
+    private static func writeBit(_ offset: Int, _ isOn: Bool, _ input: EvaluationInput)
+        throws(CommandFailure) -> Outcome
+    {
+        var draft = try StringDraft(input)
+        let (index, mask) = (offset >> 3, UInt8(0x80) >> UInt8(offset & 7))
+        let old = draft.bytes(in: index..<index + 1)[0]
+        let new = isOn ? old | mask : old & ~mask
+        let isRedundant = new == old && index < draft.count
+        try draft.write([new], at: index)
         return Outcome(
-            .integer(wasOn ? 1 : 0), .assign(bytes, deadline: .keep),
-            isRedundant: wasOn == isOn && bytes.count == old.count)
+            .integer(old & mask == 0 ? 0 : 1), draft.mutation(new < old ? .edited : .bitsSet),
+            isRedundant: isRedundant)
     }
 
     private static func check(_ offset: Int64, _ input: EvaluationInput) throws(CommandFailure) {
-        guard offset >> 3 < Int64(input.valueSizeMax) else { throw .invalidBitOffset }
+        guard offset >> 3 < Int64(input.stringSizeMax) else { throw .invalidBitOffset }
     }
 
     private static func bitValue(_ number: Int64?) -> Bool? {
@@ -145,11 +147,11 @@ enum BitmapCommands {
     private static func bitCount(_ arguments: ArgumentList) -> KeyOperation {
         let range = parseRange(arguments, from: 2)
         return KeyOperation(.read) { input throws(CommandFailure) in
-            _ = try countOnes([], range)
+            _ = try countOnes(PagedStringView(plain: []), range)
             guard range.unit != nil else { throw .syntax }
-            guard let current = try input.string() else { return Outcome(.integer(0)) }
-            return Outcome(.integer(try countOnes(current.bytes, range)))
-        }
+            guard let string = try input.stringRanges() else { return Outcome(.integer(0)) }
+            return Outcome(.integer(try countOnes(string, range)))
+        }.processing { try range.pageCount(in: $0) }
     }
 
     private static func bitPosition(_ arguments: ArgumentList) throws(CommandFailure)
@@ -161,9 +163,11 @@ enum BitmapCommands {
         let range = parseRange(arguments, from: 3)
         return KeyOperation(.read) { input throws(CommandFailure) in
             _ = try range.bits(in: 0, checksUnitFirst: true)
-            guard let current = try input.string() else { return Outcome(.integer(isOn ? -1 : 0)) }
-            return Outcome(.integer(try firstPosition(of: isOn, current.bytes, range)))
-        }
+            guard let string = try input.stringRanges() else {
+                return Outcome(.integer(isOn ? -1 : 0))
+            }
+            return Outcome(.integer(try firstPosition(of: isOn, string, range)))
+        }.processing { try range.pageCount(in: $0) }
     }
 
     private static func parseRange(_ arguments: ArgumentList, from first: Int) -> BitRange {
@@ -185,38 +189,47 @@ enum BitmapCommands {
         return range
     }
 
-    private static func countOnes(
-        _ bytes: [UInt8], _ range: BitRange
-    ) throws(CommandFailure) -> Int64 {
+    private static func countOnes(_ string: PagedStringView, _ range: BitRange)
+        throws(CommandFailure) -> Int64
+    {
         if range.start != .missing, range.end == .missing { throw .syntax }
-        guard let bits = try range.bits(in: bytes.count, checksUnitFirst: false) else { return 0 }
-        let firstByte = bits.lowerBound >> 3
-        let lastByte = bits.upperBound >> 3
-        var count = bytes.span.extracting(firstByte...lastByte).onesCount
+        guard let bits = try range.bits(in: string.count, checksUnitFirst: false) else { return 0 }
+        var count = 0
+        string.scan(bits.bytes) { _, run in
+            count += run.span.onesCount
+            return true
+        }
         // What the first and the last byte hold outside of the range.
         let before = UInt8(truncatingIfNeeded: ~(0xFF >> (bits.lowerBound & 7)))
         let behind = UInt8(truncatingIfNeeded: 0x7F >> (bits.upperBound & 7))
-        count -= (bytes[firstByte] & before).nonzeroBitCount
-        count -= (bytes[lastByte] & behind).nonzeroBitCount
+        count -= (string.byte(withBit: bits.lowerBound) & before).nonzeroBitCount
+        count -= (string.byte(withBit: bits.upperBound) & behind).nonzeroBitCount
         return Int64(count)
     }
 
-    private static func firstPosition(
-        of isOn: Bool, _ bytes: [UInt8], _ range: BitRange
-    ) throws(CommandFailure) -> Int64 {
-        guard let bits = try range.bits(in: bytes.count, checksUnitFirst: true) else { return -1 }
+    private static func firstPosition(of isOn: Bool, _ string: PagedStringView, _ range: BitRange)
+        throws(CommandFailure) -> Int64
+    {
+        guard let bits = try range.bits(in: string.count, checksUnitFirst: true) else { return -1 }
         // A byte that cannot contain the bit.
         let skipped: UInt8 = isOn ? 0x00 : 0xFF
         var bit = bits.lowerBound
-        while bit <= bits.upperBound {
-            if bit & 7 == 0, bytes[bit >> 3] == skipped {
-                bit = 8 * bytes.span.end(ofRunOf: skipped, from: bit >> 3)
-            } else if bytes.hasBit(bit) == isOn {
-                return Int64(bit)
-            } else {
-                bit += 1
+        string.scan(bits.bytes) { offset, run in
+            guard isOn || bit >= 8 * offset else { return false }
+            let bytes = run.span
+            bit = max(bit, 8 * offset)
+            while case let index = bit >> 3 - offset, index < bytes.count {
+                if bytes[index] == skipped {
+                    bit = 8 * (offset + bytes.end(ofRunOf: skipped, from: index))
+                } else if bytes[index].hasBit(bit) == isOn {
+                    return false
+                } else {
+                    bit += 1
+                }
             }
+            return true
         }
+        if bit <= bits.upperBound, string.hasBit(bit) == isOn { return Int64(bit) }
         // Without an explicit end the string goes on with zeros.
         return isOn || range.end != .missing ? -1 : Int64(bits.upperBound + 1)
     }
@@ -234,11 +247,11 @@ enum BitmapCommands {
     }
 
     private static func operation(_ steps: [BitFieldStep]) -> KeyOperation {
-        let writes = steps.filter { !$0.isRead }.map { WorkEstimate.writes(9, at: $0.offset >> 3) }
-        var workload = writes.max { $0.sizes.lowerBound < $1.sizes.lowerBound } ?? .constant
+        let isRead = steps.allSatisfy(\.isRead)
+        var workload = isRead ? WorkEstimate.constant : .rewritesValue(adding: 0)
         // Fields are read and written bit by bit.
         workload.fixed = 64 * steps.count
-        return KeyOperation(writes.isEmpty ? .read : .readModifyWrite, workload: workload) {
+        return KeyOperation(isRead ? .read : .readModifyWrite, workload: workload) {
             input throws(CommandFailure) in
             try apply(steps, input)
         }
@@ -247,23 +260,30 @@ enum BitmapCommands {
     private static func apply(
         _ steps: [BitFieldStep], _ input: EvaluationInput
     ) throws(CommandFailure) -> Outcome {
-        let old = try input.string()?.bytes
-        var bytes = old ?? []
+        var draft = try StringDraft(input)
         for step in steps {
             if step.isRead, step.lastBit <= UInt32.max { continue }
             try check(step.offset, input)
+            guard step.lastBit <= UInt32.max else { throw .invalidBitOffset }
         }
         // The string grows to the last bit to be written even if an overflow then forbids it.
-        if let lastBit = steps.lazy.filter({ !$0.isRead }).map(\.lastBit).max() {
-            bytes.pad(to: Int(lastBit >> 3) + 1)
+        if let lastBit = steps.lazy.filter({ !$0.isRead }).map(\.lastBit).max(),
+            lastBit >> 3 >= draft.count
+        {
+            try draft.write([0], at: Int(lastBit >> 3))
         }
-        let replies = steps.map { step in
-            step.apply(to: &bytes).map { Reply.integer($0) } ?? .null
+        var (replies, kind) = ([Reply](), StringEdits.Kind.bitsSet)
+        for var step in steps {
+            let range = (Int(step.offset)...Int(step.lastBit)).bytes
+            let old = draft.bytes(in: range)
+            var new = old
+            step.offset &= 7
+            replies.append(step.apply(to: &new).map { .integer($0) } ?? .null)
+            guard new != old else { continue }
+            try draft.write(new, at: range.lowerBound)
+            if step.bits > 1 || new[0] < old[0] { kind = .edited }
         }
-        let isRead = steps.allSatisfy(\.isRead)
-        let mutation: Mutation? =
-            isRead || bytes == old ? nil : .assign(bytes, deadline: .keep)
-        return Outcome(.array(replies), mutation)
+        return Outcome(.array(replies), draft.isChanged ? draft.mutation(kind) : nil)
     }
 
     private static func parseFields(
@@ -335,9 +355,26 @@ extension CommandFailure {
         "ERR bit offset is not an integer or out of range")
 }
 
-extension [UInt8] {
+extension UInt8 {
+    /// - Parameter bit: counted from the start of its string.
+    fileprivate func hasBit(_ bit: Int) -> Bool { self << UInt8(bit & 7) & 0x80 != 0 }
+}
+
+extension PagedStringView {
+    fileprivate func byte(withBit bit: Int) -> UInt8 { bytes(in: (bit...bit).bytes)[0] }
+
     /// Bits behind the end are off.
-    func hasBit(_ bit: Int) -> Bool {
-        bit >> 3 < count && self[bit >> 3] << UInt8(bit & 7) & 0x80 != 0
+    fileprivate func hasBit(_ bit: Int) -> Bool { byte(withBit: bit).hasBit(bit) }
+}
+
+extension ClosedRange<Int> {
+    /// The bytes that have these bits.
+    fileprivate var bytes: Range<Int> { lowerBound >> 3..<upperBound >> 3 + 1 }
+}
+
+extension BitRange {
+    fileprivate func pageCount(in input: EvaluationInput) throws(CommandFailure) -> Int {
+        let bits = try bits(in: input.stringRanges()?.count ?? 0, checksUnitFirst: false)
+        return (bits?.bytes.count ?? 0) / SparseString.pageSize
     }
 }

@@ -1,3 +1,5 @@
+internal import MartletEssentials
+internal import MartletObjects
 internal import MartletRESP
 
 /// `BITOP`: reads the sources, combines them bit by bit, writes the destination.
@@ -16,24 +18,21 @@ struct BitwiseCombination: MultiKeyCommand {
         var comparesFirst: Bool { self == .diff || self == .diff1 || self == .andOr }
     }
 
-    /// Read at once at first, when nobody knows how large they are.
-    private static let sourcesAtFirst = 4
-    private static let sourcesAtOnceMax = 1024
-    /// Of what is read at once, if those that come are like those before.
-    private static let bytesAtOnceMax = 4 << 20
+    /// What the sources so far have come to in one page.
+    private struct Page: Sendable {
+        var result: [UInt8] = []
+        /// The union of the sources after the first; for `ONE`, the bits that several sources have.
+        var others: [UInt8] = []
+    }
 
     private let combining: Operator
     private let destination: [UInt8]
-    private let sources: [[UInt8]]
-    /// Of the sources, those that were asked for.
-    private var asked = 0
-    /// What the sources read so far have come to; nil before the first.
-    private var result: [UInt8]?
-    /// The union of the sources after the first; for `ONE`, the bits that several sources have.
-    private var others: [UInt8] = []
-    private var largest = 1
-    /// Bytes of the result, once it is on its way.
-    private var size: Int?
+    private var sources: ValueReader
+    /// By index. Those that no source has stored are zeros.
+    private var pages: [Int: Page] = [:]
+    /// Of the longest source; nil before the first.
+    private var count: Int?
+    private var isWriting = false
 
     init(_ arguments: any RequestArguments) throws(CommandFailure) {
         switch arguments.keyword(1) {
@@ -56,8 +55,8 @@ struct BitwiseCombination: MultiKeyCommand {
         }
         destination = arguments.argument(2)
         let first = combining.comparesFirst ? [arguments.argument(3)] : []
-        sources =
-            first + Self.withoutRepetitions(arguments.arguments(from: 3 + first.count), combining)
+        sources = ValueReader(
+            first + Self.withoutRepetitions(arguments.arguments(from: 3 + first.count), combining))
     }
 
     /// A repeated source changes nothing, except that `XOR` cancels pairs and `ONE` any repetition.
@@ -71,63 +70,98 @@ struct BitwiseCombination: MultiKeyCommand {
         }
     }
 
+    /// A page takes about as long as an element. A payload's zeros count in full.
+    func elementCount(given replies: [Reply]) -> Int {
+        guard !isWriting else { return 0 }
+        let sizes = replies.lazy.compactMap(ValueTransfer.Snapshot.init).map(\.expandedSize)
+        return sizes.reduce(count ?? 0, +) / SparseString.pageSize
+    }
+
     mutating func advance(_ replies: [Reply]) -> MultiKeyPlan.Step {
-        if let size { return .finished(.integer(Int64(size))) }
-        for reply in replies { combine(reply.bulkBytes) }
-        if asked < sources.count {
-            let count =
-                asked == 0
-                ? Self.sourcesAtFirst : min(Self.sourcesAtOnceMax, Self.bytesAtOnceMax / largest)
-            let next = sources[asked..<min(asked + max(1, count), sources.count)]
-            asked = next.endIndex
-            return .each(Array(next), .get)
+        guard !isWriting else { return .finished(.integer(Int64(count ?? 0))) }
+        do throws(CommandFailure) {
+            for reply in replies {
+                guard let string = (try sources.value(in: reply) ?? .string([])).sparse else {
+                    throw .wrongType
+                }
+                try combine(string)
+            }
+        } catch {
+            return .finished(.error(error.text))
         }
-        let bytes = takeResult()
-        size = bytes.count
-        return .each([destination], bytes.isEmpty ? Operation("DEL") : .set(bytes))
+        if let step = sources.next() { return step }
+        isWriting = true
+        return .each([destination], count == 0 ? Operation("DEL") : .store(takeResult()))
     }
 
     /// Takes in one more source. What is shorter counts as if it went on with zeros.
-    private mutating func combine(_ value: [UInt8]) {
-        largest = max(largest, value.count)
-        guard var bytes = result else {
-            result = combining == .not ? value.map { ~$0 } : value
-            return
+    private mutating func combine(_ source: SparseString) throws(CommandFailure) {
+        let isFirst = count == nil
+        count = max(count ?? 0, source.count)
+        let added =
+            combining == .not
+            ? source.count / SparseString.pageSize : source.pages.count { pages[$0.index] == nil }
+        guard (pages.count + added) * SparseString.pageSize <= Object.payloadSizeMax else {
+            throw CommandFailure(
+                "ERR the result exceeds maximum allowed size (\(Object.payloadSizeMax) bytes)")
         }
-        result = nil
-        bytes.pad(to: value.count)
-        // So that the compiler sees that neither ends before.
-        let shared = min(bytes.count, value.count)
-        switch combining {
-        case .and:
-            for index in 0..<shared { bytes[index] &= value[index] }
-            for index in shared..<bytes.count { bytes[index] = 0 }
-        case .or: for index in 0..<shared { bytes[index] |= value[index] }
-        case .xor, .not: for index in 0..<shared { bytes[index] ^= value[index] }
-        case .one:
-            others.pad(to: shared)
-            for index in 0..<shared {
-                others[index] |= bytes[index] & value[index]
-                bytes[index] |= value[index]
+        var earlier = combining == .and ? exchange(&pages, with: [:]) : [:]
+        for new in source.pages {
+            guard !isFirst else {
+                pages[new.index] = Page(result: new.bytes)
+                continue
             }
-        case .diff, .diff1, .andOr:
-            others.pad(to: shared)
-            for index in 0..<shared { others[index] |= value[index] }
+            var page =
+                pages.removeValue(forKey: new.index) ?? earlier.removeValue(forKey: new.index)
+                ?? Page()
+            var value = new.bytes
+            let size = max(value.count, page.result.count)
+            value.pad(to: size)
+            page.result.pad(to: size)
+            switch combining {
+            case .and: page.result.combine(value, &)
+            case .or: page.result.combine(value, |)
+            case .xor, .not: page.result.combine(value, ^)
+            case .one:
+                value.combine(page.result, &)
+                page.others.combine(value, |)
+                page.result.combine(new.bytes, |)
+            case .diff, .diff1, .andOr: page.others.combine(value, |)
+            }
+            pages[new.index] = page
         }
-        result = bytes
     }
 
-    private mutating func takeResult() -> [UInt8] {
-        var (bytes, mask) = (result ?? [], others)
-        (result, others) = (nil, [])
-        guard combining.comparesFirst || combining == .one else { return bytes }
-        mask.pad(to: bytes.count)
-        let invertsFirst: UInt8 = combining == .diff1 ? .max : 0
-        let invertsMask: UInt8 = combining == .diff || combining == .one ? .max : 0
-        for index in bytes.indices {
-            bytes[index] = (bytes[index] ^ invertsFirst) & (mask[index] ^ invertsMask)
+    private mutating func takeResult() -> Value {
+        let (count, size) = (count ?? 0, SparseString.pageSize)
+        let last = (count - 1) / size
+        var result = SparseString()
+        for index in combining == .not ? Array(0...last) : Set(pages.keys).union([last]).sorted() {
+            var page = pages.removeValue(forKey: index) ?? Page()
+            page.result.pad(to: min(size, count - index * size))
+            page.others.pad(to: page.result.count)
+            switch combining {
+            case .and, .or, .xor: break
+            case .not: page.result.combine(page.others) { byte, _ in ~byte }
+            case .one, .diff: page.result.combine(page.others) { $0 & ~$1 }
+            case .diff1: page.result.combine(page.others) { ~$0 & $1 }
+            case .andOr: page.result.combine(page.others, &)
+            }
+            result.append(page.result[...], at: index * size)
         }
-        return bytes
+        return Value(result)
+    }
+}
+
+extension [UInt8] {
+    /// Grows to the size of `other` first.
+    @inline(__always)
+    fileprivate mutating func combine(_ other: [UInt8], _ operation: (UInt8, UInt8) -> UInt8) {
+        pad(to: other.count)
+        // So that the compiler sees that neither ends before.
+        for index in 0..<Swift.min(count, other.count) {
+            self[index] = operation(self[index], other[index])
+        }
     }
 }
 

@@ -50,6 +50,7 @@ public struct KeyEvent: Sendable, Equatable {
         case "move": KeyEvent(isDeletion ? "move_from" : "move_to", .generic)
         case _ where isDeletion: nil
         case "copy": KeyEvent("copy_to", .generic)
+        case "bitop": KeyEvent("set", .string)
         case "sort": KeyEvent("sortstore", .list)
         case "sinterstore", "sunionstore", "sdiffstore": KeyEvent(command, .set)
         case "zinterstore", "zunionstore", "zdiffstore", "zrangestore", "geosearchstore":

@@ -53,7 +53,7 @@ enum HyperLogLogCommands {
         var workload = workload
         workload.fixed += arguments.size(from: 2)
         return KeyOperation(.readModifyWrite, workload: workload) { input throws(CommandFailure) in
-            var sketch = try Sketch(input.string()?.bytes)
+            var sketch = try Sketch(input.shortString())
             let changes = elements.count { sketch.registers.add($0) }
             guard changes > 0 || !input.exists else { return Outcome(.integer(0)) }
             return Outcome(.integer(1), .edit(.hyperLogLog(sketch.bytes)))
@@ -63,7 +63,7 @@ enum HyperLogLogCommands {
     /// Uses a count that Redis has cached in the string, but caches none: it stays a read.
     private static func count(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: workload) { input throws(CommandFailure) in
-            guard let bytes = try input.string()?.bytes else { return Outcome(.integer(0)) }
+            guard let bytes = try input.shortString() else { return Outcome(.integer(0)) }
             if let cached = try Sketch.cachedCount(in: bytes) { return Outcome(.integer(cached)) }
             return Outcome(.integer(try Sketch(bytes).registers.estimate))
         }
@@ -73,7 +73,7 @@ enum HyperLogLogCommands {
         let bytes = arguments.argument(2)
         return KeyOperation(.readModifyWrite, payloadSize: bytes.count, workload: workload) {
             input throws(CommandFailure) in
-            var sketch = try Sketch(input.string()?.bytes)
+            var sketch = try Sketch(input.shortString())
             sketch.merge(try Sketch(bytes))
             return Outcome(.ok, .edit(.hyperLogLog(sketch.bytes)))
         }

@@ -123,11 +123,10 @@ enum DumpCommands {
         let value = try input.value(
             ofPayload: request.payload,
             command: DumpPayload.CommandLimits(valueSizeMax: input.valueSizeMax))
-        guard timeToLive > 0 else {
-            return Outcome(.ok, input.replacement(by: value, expiryMs: nil))
-        }
         let base = request.isAbsolute ? 0 : Int64(clamping: input.nowMs)
-        let (expiryMs, overflow) = timeToLive.addingReportingOverflow(base)
-        return Outcome(.ok, input.replacement(by: value, expiryMs: overflow ? 0 : UInt64(expiryMs)))
+        let (sum, overflow) = timeToLive.addingReportingOverflow(base)
+        let expiryMs = timeToLive == 0 ? nil : overflow ? 0 : UInt64(sum)
+        return Outcome(
+            .ok, input.replacement(by: value, expiryMs: expiryMs, plainSizeMax: input.valueSizeMax))
     }
 }

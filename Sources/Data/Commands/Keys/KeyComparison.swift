@@ -70,7 +70,7 @@ public struct KeyComparison: Sendable {
             guard nextCell.take() != nil else { return nil }
             // An empty payload equals no value.
             let payload =
-                isCollection && object.payloadSize > KeyRestore.atomicSizeMax
+                object.collectionType != nil && object.payloadSize > KeyRestore.atomicSizeMax
                 ? [] : DumpPayload.encode(view.value)
             return part([HashField(name: [], value: payload, deadlineMs: nil)], Self.whole, of: 1)
         }
@@ -114,7 +114,7 @@ public struct KeyComparison: Sendable {
         case .set(let set): (.set, set.count)
         case .sortedSet(let set): (.sortedSet, set.count)
         case .list(let list): (.list, list.count)
-        case .string, .stream, .document: nil
+        case .string, .pagedString, .stream, .document: nil
         }
     }
 
@@ -174,7 +174,7 @@ public struct KeyComparison: Sendable {
                 $0 == Double(String(decoding: element.value, as: UTF8.self))
             }
         case .list(let list): index < list.count ? list.element(at: index) == element.value : nil
-        case .string, .stream, .document: nil
+        case .string, .pagedString, .stream, .document: nil
         }
     }
 }

@@ -117,6 +117,9 @@ public struct KeyRestore: Sendable {
         let lasting = elements.count { $0.deadlineMs == nil }
         return KeyOperation(.readModifyWrite, payloadSize: size) { input throws(CommandFailure) in
             let changed = CommandFailure("ERR a client has changed the key during its restore")
+            guard type != .string || input.plainStringSizeMax != nil else {
+                throw CommandFailure("ERR a paged string needs feature level 6")
+            }
             let count: Int
             switch (input.contents, type) {
             case (nil, _): count = 0
@@ -125,8 +128,8 @@ public struct KeyRestore: Sendable {
             case (.document(let document), .document): count = document.cellCount
             case (.set(let set), .set): count = set.count
             case (.sortedSet(let set), .sortedSet): count = set.count
-            // Its parts are counted in cells, which no view shows.
-            case (.stream, .stream): return Outcome(.ok, .edit(edits))
+            // Their parts are counted in cells, which no view shows.
+            case (.stream, .stream), (.pagedString, .string): return Outcome(.ok, .edit(edits))
             case (.some, _): throw changed
             }
             let isRepeated = count - lasting >= least && count - elements.count <= most

@@ -105,7 +105,7 @@ enum ObjectCommands {
             let room = 8 << 10 - 2 * list.count
             return room > 0 && contents.size < room ? "listpack" : "quicklist"
         case .stream: return "stream"
-        case .document: return "raw"
+        case .pagedString, .document: return "raw"
         }
     }
 

@@ -5,8 +5,8 @@ internal import MartletRESP
 
 /// The internal commands with which multi-key commands read, write and delete whole values.
 ///
-/// A collection travels as a `DUMP` payload, in one argument or reply. It is no larger than the
-/// stored collection, so it fits a peer frame.
+/// A collection or a paged string travels as a `DUMP` payload, in one argument or reply. It is
+/// about as large as what is stored, so it fits a peer frame.
 enum ValueTransfer {
     static let all: [CommandSpec] = [
         CommandSpec(
@@ -59,6 +59,11 @@ enum ValueTransfer {
             self.expiryMs = expiryMs
             isCollection = parts.count > 2
             if case .bulk(let version) = parts.last { self.version = version }
+        }
+
+        /// With the zeros of a paged string.
+        var expandedSize: Int {
+            (isCollection ? DumpPayload.stringSize(in: bytes) : nil) ?? bytes.count
         }
 
         func value() throws(CommandFailure) -> Value {
@@ -150,7 +155,9 @@ enum ValueTransfer {
         ) { input throws(CommandFailure) in
             guard replaces || !input.exists else { return Outcome(.null) }
             let value = try input.value(ofPayload: payload)
-            return Outcome(.ok, input.replacement(by: value, expiryMs: expiryMs))
+            let plainSizeMax = input.plainStringSizeMax ?? .max
+            return Outcome(
+                .ok, input.replacement(by: value, expiryMs: expiryMs, plainSizeMax: plainSizeMax))
         }
     }
 }
@@ -171,21 +178,34 @@ extension EvaluationInput {
     func value(ofPayload payload: [UInt8], command: DumpPayload.CommandLimits? = nil)
         throws(CommandFailure) -> Value
     {
-        try Value(
-            payload: payload,
-            sizeMax: payload.first == 0
-                ? valueSizeMax : min(collectionSizeMax, Object.payloadSizeMax),
-            command: command)
+        let sizeMax = min(collectionSizeMax, Object.payloadSizeMax)
+        guard payload.first == 0 else {
+            return try Value(payload: payload, sizeMax: sizeMax, command: command)
+        }
+        let length = DumpPayload.stringSize(in: payload) ?? 0
+        let isPaged = valueSizeMax < length && length <= stringSizeMax
+        let value = try Value(
+            payload: payload, sizeMax: isPaged ? sizeMax : valueSizeMax, command: command)
+        guard length <= stringSizeMax else { throw .tooLarge }
+        return value
     }
 
     /// The write that replaces the key by `value`, of which nothing may be left by now.
-    func replacement(by value: Value, expiryMs: UInt64?) -> Mutation? {
+    ///
+    /// - Parameter plainSizeMax: a longer string is paged.
+    func replacement(by value: Value, expiryMs: UInt64?, plainSizeMax: Int) -> Mutation? {
         let value = value.live(nowMs: ttlClockMs)
         guard !value.isEmptyCollection, expiryMs ?? .max > ttlClockMs else {
             return exists ? .delete : nil
         }
-        guard case .string(let bytes) = value else { return .replace(value, deadlineMs: expiryMs) }
-        return .assign(bytes, deadline: expiryMs.map { .set($0) } ?? .remove)
+        let deadline = expiryMs.map(DeadlineChange.set) ?? .remove
+        if case .string(let bytes) = value, bytes.count <= plainSizeMax {
+            return .assign(bytes, deadline: deadline)
+        }
+        guard let string = value.sparse else { return .replace(value, deadlineMs: expiryMs) }
+        return string.count <= plainSizeMax
+            ? .assign(string.bytes, deadline: deadline)
+            : .replace(.sparseString(string), deadlineMs: expiryMs)
     }
 }
 
@@ -217,7 +237,7 @@ extension Value {
 
     fileprivate var isEmptyCollection: Bool {
         switch self {
-        case .string, .stream, .document: false
+        case .string, .sparseString, .stream, .document: false
         case .hash(let fields): fields.isEmpty
         case .set(let members), .list(let members): members.isEmpty
         case .sortedSet(let members): members.isEmpty

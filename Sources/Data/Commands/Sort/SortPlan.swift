@@ -80,7 +80,7 @@ struct SortPlan: MultiKeyCommand {
             elements = members
             isReversed = false
             options.adaptToSet(isInScript: isInScript)
-        case .string, .hash, .stream, .document: throw .wrongType
+        case .string, .sparseString, .hash, .stream, .document: throw .wrongType
         }
         guard options.sorts else {
             if isReversed { elements.reverse() }

@@ -68,7 +68,7 @@ struct ScoreCombination: Sendable {
         case nil: source = []
         case .sortedSet(let members): source = members
         case .set(let members): source = members.map { ScoredMember(member: $0, score: 1) }
-        case .string, .hash, .list, .stream, .document: throw .wrongType
+        case .string, .sparseString, .hash, .list, .stream, .document: throw .wrongType
         }
         defer { hasSource = true }
         switch hasSource ? kind : .union {

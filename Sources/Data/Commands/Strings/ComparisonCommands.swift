@@ -58,13 +58,13 @@ enum ComparisonCommands {
         }
         let condition = ValueCondition(option: arguments.keyword(2), operand: arguments.argument(3))
         return deletion { input throws(CommandFailure) in
-            guard case .string(let value) = input.contents else {
+            guard input.typeName == "string" else {
                 throw CommandFailure("ERR Key should be of string type if conditions are specified")
             }
             guard ValueCondition.options.contains(condition.option) else {
                 throw CommandFailure("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE")
             }
-            return try condition.holds(for: value)
+            return try condition.holds(for: input.string()?.bytes)
         }
     }
 

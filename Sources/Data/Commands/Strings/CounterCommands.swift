@@ -64,15 +64,16 @@ enum CounterCommands {
     private static func increment(by amount: Int64) -> KeyOperation {
         KeyOperation(.readModifyWrite, workload: .constant) { input throws(CommandFailure) in
             var value: Int64 = 0
-            if let current = try input.string() {
-                guard let parsed = Int64(decimal: current.bytes) else { throw .notAnInteger }
+            if let current = try input.shortString() {
+                guard let parsed = Int64(decimal: current) else { throw .notAnInteger }
                 value = parsed
             }
             let (sum, overflow) = value.addingReportingOverflow(amount)
             guard !overflow else {
                 throw CommandFailure("ERR increment or decrement would overflow")
             }
-            return Outcome(.integer(sum), .increment(amount))
+            return Outcome(
+                .integer(sum), input.counting(.increment(amount), to: [UInt8](decimal: sum)))
         }
     }
 
@@ -82,13 +83,23 @@ enum CounterCommands {
         let amount = try FixedDecimal.read(arguments.argument(2))
         return KeyOperation(.readModifyWrite, workload: .constant) { input throws(CommandFailure) in
             var value = FixedDecimal.zero
-            if let current = try input.string() {
-                guard let parsed = try FixedDecimal.read(current.bytes) else { throw .notFinite }
+            if let current = try input.shortString() {
+                guard let parsed = try FixedDecimal.read(current) else { throw .notFinite }
                 value = parsed
             }
             guard let amount, let sum = value.adding(amount) else { throw .notFinite }
-            return Outcome(.bulk(sum.text), .incrementDecimal(amount))
+            return Outcome(.bulk(sum.text), input.counting(.incrementDecimal(amount), to: sum.text))
         }
+    }
+}
+
+extension EvaluationInput {
+    /// Increments do not count into a paged string, which a merge can leave as short as a number.
+    fileprivate func counting(_ increment: Mutation, to result: @autoclosure () -> [UInt8])
+        -> Mutation
+    {
+        collectionObject?.collectionType == .string && exists
+            ? .assign(result(), deadline: .keep) : increment
     }
 }
 

@@ -70,17 +70,15 @@ enum SubstringCommands {
         let suffix = arguments.argument(2)
         return KeyOperation(.readModifyWrite, payloadSize: suffix.count) {
             input throws(CommandFailure) in
-            let bytes = try input.string()?.bytes ?? []
-            try input.checkSize(bytes.count, adding: suffix.count)
-            let total = Reply.integer(Int64(bytes.count + suffix.count))
-            if suffix.isEmpty, input.exists { return Outcome(total) }
-            return Outcome(total, .assign(bytes + suffix, deadline: .keep))
+            let count = try input.stringRanges()?.count
+            if suffix.isEmpty, let count { return Outcome(.integer(Int64(count))) }
+            return try write(suffix, at: count ?? 0, input)
         }
     }
 
     private static func length(_: ArgumentList) -> KeyOperation {
         KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
-            Outcome(.integer(Int64(try input.string()?.bytes.count ?? 0)))
+            Outcome(.integer(Int64(try input.stringRanges()?.count ?? 0)))
         }
     }
 
@@ -90,42 +88,39 @@ enum SubstringCommands {
         var workload = WorkEstimate.readsValue
         if 0 <= start, start <= end { workload.sizes = 0...Int(end - start) }
         return KeyOperation(.read, workload: workload) { input throws(CommandFailure) in
-            Outcome(.bulk(slice(try input.string()?.bytes ?? [], start, end)))
+            guard let string = try input.stringRanges() else { return Outcome(.bulk([])) }
+            return Outcome(
+                .bulk(try input.bytes(in: range(start, end, in: string.count), of: string)))
         }
     }
 
     /// Both ends are inclusive; negative indices count from the end.
-    private static func slice(_ bytes: [UInt8], _ start: Int64, _ end: Int64) -> [UInt8] {
-        let size = Int64(bytes.count)
-        if start < 0, end < 0, start > end { return [] }
+    private static func range(_ start: Int64, _ end: Int64, in count: Int) -> Range<Int> {
+        let size = Int64(count)
+        if start < 0, end < 0, start > end { return 0..<0 }
         let first = max(0, start < 0 ? start + size : start)
         let last = min(size - 1, max(0, end < 0 ? end + size : end))
-        guard first <= last else { return [] }
-        return Array(bytes[Int(first)...Int(last)])
+        return first <= last ? Int(first)..<Int(last) + 1 : 0..<0
     }
 
     private static func setRange(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let offset = try arguments.requiredInteger(2)
         guard offset >= 0 else { throw CommandFailure("ERR offset is out of range") }
         let value = arguments.argument(3)
-        return KeyOperation(
-            .readModifyWrite, payloadSize: value.count, workload: .writes(value.count, at: offset)
-        ) { input throws(CommandFailure) in
-            var bytes = try input.string()?.bytes ?? []
-            guard !value.isEmpty else { return Outcome(.integer(Int64(bytes.count))) }
-            try input.checkSize(Int(offset), adding: value.count)
-            let end = Int(offset) + value.count
-            bytes.pad(to: end)
-            bytes.replaceSubrange(Int(offset)..<end, with: value)
-            return Outcome(.integer(Int64(bytes.count)), .assign(bytes, deadline: .keep))
+        return KeyOperation(.readModifyWrite, payloadSize: value.count) {
+            input throws(CommandFailure) in
+            let count = try input.stringRanges()?.count ?? 0
+            return value.isEmpty
+                ? Outcome(.integer(Int64(count))) : try write(value, at: Int(offset), input)
         }
     }
-}
 
-extension [UInt8] {
-    /// Appends zeros until there are `size` bytes.
-    mutating func pad(to size: Int) {
-        guard count < size else { return }
-        append(contentsOf: repeatElement(0, count: size - count))
+    private static func write(_ bytes: [UInt8], at offset: Int, _ input: EvaluationInput)
+        throws(CommandFailure) -> Outcome
+    {
+        guard offset <= input.stringSizeMax - bytes.count else { throw .tooLarge }
+        var draft = try StringDraft(input)
+        try draft.write(bytes, at: offset)
+        return Outcome(.integer(Int64(draft.count)), draft.mutation())
     }
 }

@@ -25,7 +25,7 @@ enum WaitedContents {
             case .list(let list): .list(count: list.count)
             case .sortedSet(let set): .sortedSet(count: set.count)
             case .stream(let stream): .stream(stream)
-            case .string, .hash, .set, .document: .otherType
+            case .string, .pagedString, .hash, .set, .document: .otherType
             }
         }
     }

@@ -41,6 +41,8 @@ public struct ShardSettings: Sendable {
     public var collectionSizeMax = 320 << 20
     /// The most bytes that the strings of one reply may have.
     public var replySizeMax = 64 << 20
+    /// A longer string is paged when it is edited in place.
+    public var plainStringSizeMax = 8 << 10
     /// Of one write's record: a peer frame has 512 MiB, and carries other messages too.
     package var recordSizeMax = 500 << 20
     /// A worker processes more bytes of elements, counted as for `collectionSizeMax`: about 4,000

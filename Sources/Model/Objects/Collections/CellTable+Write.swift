@@ -30,6 +30,7 @@ extension CellTable {
                 if !ranks.isEmpty { replace(ranks, with: PackedItems()) }
             }
             apply(edits.writes, write)
+        case .string(let edits): apply(edits.cellEdits(withRoot: isRemnant), write)
         case .hyperLogLog(let bytes): replace(cells.indices, with: items([([], bytes)], event))
         }
         setTypeEntries([event])

@@ -14,6 +14,7 @@ struct CellTable: Sendable, Equatable {
         let endMs: UInt64?
         /// Set if the table may have cells of several lives.
         let latestContent: Timestamp?
+        let isRemnant: Bool
     }
 
     /// What an entry counts towards size limits beside its payload.

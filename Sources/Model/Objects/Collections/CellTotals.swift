@@ -70,6 +70,7 @@ struct CellFacts {
     ) throws(DecodingError) {
         guard type != .list || ListPosition.isValid(bytes[name]),
             type != .stream || StreamName.isValid(bytes[name]),
+            type != .string || PageEdit.isValid(name: bytes[name]),
             type != .hyperLogLog || name.isEmpty
         else { throw .invalid("cell name") }
         // On the wire: never change the mixing of the digest.

@@ -17,7 +17,8 @@ internal import MartletEssentials
 //              1970 at which the last field expires plus 1, or 0
 //
 // The flags of an outline's table: 1 some cell has content. From feature level 5 on, 2 the varint
-// number of cells with only marks follows, and 4 the u64 timestamp of the latest content.
+// number of cells with only marks follows, and 4 the u64 timestamp of the latest content. From feature
+// level 6 on, 8 a paged string lacks its root.
 
 extension Collections {
     /// - Parameter generation: nil for a whole record.
@@ -157,7 +158,8 @@ extension CellTable {
         bytes.appendLittleEndian(totals.earliestStamp.rawValue)
         bytes.appendLittleEndian(totals.latestStamp.rawValue)
         bytes.append(
-            (hasElements ? 1 : 0) | (totals.markCount > 0 ? 2 : 0) | (lastLife == nil ? 0 : 4))
+            (hasElements ? 1 : 0) | (totals.markCount > 0 ? 2 : 0) | (lastLife == nil ? 0 : 4)
+                | (isRemnant ? 8 : 0))
         bytes.appendVarint((lastLife == nil ? endMs : lastLife?.endMs).map { $0 + 1 } ?? 0)
         if totals.markCount > 0 { bytes.appendVarint(UInt64(totals.markCount)) }
         if let lastLife { bytes.appendLittleEndian(lastLife.latestContent.rawValue) }
@@ -176,11 +178,14 @@ extension CellTable {
         totals.latestStamp = Timestamp(rawValue: try reader.readLittleEndian())
         let (flags, end) = (try reader.readByte(), try reader.readVarint())
         if flags & 2 != 0 { totals.markCount = try reader.readSize() }
-        guard flags <= 7, totals.markCount <= count else { throw .invalid("outline") }
+        guard flags <= (type == .string ? 15 : 7), totals.markCount <= count else {
+            throw .invalid("outline")
+        }
         let outline = Outline(
             count: count, hash: hash, hasElements: flags & 1 != 0, endMs: end == 0 ? nil : end - 1,
-            latestContent: flags & 4 == 0 ? nil : Timestamp(rawValue: try reader.readLittleEndian())
-        )
+            latestContent: flags & 4 == 0
+                ? nil : Timestamp(rawValue: try reader.readLittleEndian()),
+            isRemnant: flags & 8 != 0)
         self.init(type, typeEntries: typeEntries, totals: totals, outline: outline)
     }
 }

@@ -13,6 +13,8 @@ public enum Edits: Sendable, Equatable {
     /// The key's new `HYLL` string. It merges by register with concurrent ones, and keeps the TTL,
     /// also that of a plain string which it replaces.
     case hyperLogLog([UInt8])
+    /// They convert a string that is not paged yet, and keep its TTL.
+    case string(StringEdits)
 
     /// Whether the edits store no new payload, so that a full disk need not reject them.
     public var isRemoval: Bool {
@@ -24,7 +26,7 @@ public enum Edits: Sendable, Equatable {
             edits.allSatisfy { if case .remove = $0 { true } else { false } }
         case .list(let edits): edits.allSatisfy { if case .remove = $0 { true } else { false } }
         case .stream(let edits): edits.isRemoval
-        case .hyperLogLog: false
+        case .hyperLogLog, .string: false
         }
     }
 
@@ -37,7 +39,7 @@ public enum Edits: Sendable, Equatable {
             edits.writes.allSatisfy {
                 !$0.name.starts(with: StreamName.entries)
             }
-        case .set, .sortedSet, .list, .hyperLogLog, .document: false
+        case .set, .sortedSet, .list, .hyperLogLog, .document, .string: false
         }
     }
 
@@ -50,6 +52,7 @@ public enum Edits: Sendable, Equatable {
         case .stream: .stream
         case .document: .document
         case .hyperLogLog: .hyperLogLog
+        case .string: .string
         }
     }
 }

@@ -69,7 +69,10 @@ extension Object {
         var shown: Int?
         var stamp = Timestamp.zero
         for index in tables.indices where tables[index].hasElements {
-            let latest = tables[index].typeEntries.reduce(.zero) { max($0, $1.stamp) }
+            // Single pages of a replaced string must not hide the value that has replaced it.
+            let latest =
+                tables[index].isRemnant
+                ? .zero : tables[index].typeEntries.reduce(.zero) { max($0, $1.stamp) }
             if latest >= stamp { (shown, stamp) = (index, latest) }
         }
         entries.forEach { if $0.hasContent, $0.rank >= stamp { shown = nil } }
@@ -125,6 +128,7 @@ extension Object {
     // MARK: Writing
 
     mutating func edit(_ edits: Edits, _ write: Write) {
+        var edits = edits
         let (type, nowMs) = (edits.type, write.nowMs)
         let shown = isLive(nowMs: nowMs) ? collectionType : nil
         if shown == type {
@@ -133,8 +137,12 @@ extension Object {
             entries.removeAll(where: \.hasContent)
             if collections?.tables.count != 1 { removeElements(except: type, write) }
         } else {
-            let keepsDeadline = type == .hyperLogLog && shown == nil && isLive(nowMs: nowMs)
-            create(type, deadlineMs: keepsDeadline ? deadlineMs : nil, write)
+            let converts = type.isString && shown?.isString ?? isLive(nowMs: nowMs)
+            if case .string(var pages) = edits, let original = visible(nowMs: nowMs) {
+                pages.original = SparseString(original.bytes)
+                edits = .string(pages)
+            }
+            create(type, deadlineMs: converts ? deadlineMs : nil, write)
         }
         fill(edits, write)
     }
@@ -146,6 +154,7 @@ extension Object {
         case .string(let bytes):
             let mutation = Mutation.assign(bytes, deadline: deadlineMs.map { .set($0) } ?? .remove)
             return self.write(mutation, dot: event.dot, stamp: event.stamp, nowMs: write.nowMs)
+        case .sparseString(let string): edits = .string(StringEdits(string.pages, .copied))
         case .hash(let fields):
             edits = .hash(
                 fields.map { field in

@@ -20,6 +20,7 @@ extension Object {
             if table.type == .stream, cell.name == StreamName.metadata {
                 element.value = StreamView(table: table).metadata.cell
             }
+            if table.type == .string { element.value = Array(table.page(of: item)) }
             if cell.isLive(nowMs: nowMs) { elements.append(element) }
             next += 1
             size += element.name.count + element.value.count + CellTable.entryOverhead
@@ -51,6 +52,9 @@ extension Edits {
         case .stream:
             guard elements.allSatisfy({ StreamName.isValid($0.name[...]) }) else { return nil }
             self = .stream(StreamEdits(cells: elements))
+        case .string:
+            guard let edits = StringEdits(cells: elements) else { return nil }
+            self = .string(edits)
         case .hyperLogLog: return nil
         }
     }

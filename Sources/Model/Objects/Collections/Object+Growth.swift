@@ -20,6 +20,7 @@ extension Value {
         let overhead = CellTable.entryOverhead
         return switch self {
         case .string(let bytes): bytes.count
+        case .sparseString(let string): StringEdits(string.pages, .copied).growthMax
         case .hash(let fields):
             fields.reduce(0) { $0 + $1.name.count + $1.value.count + overhead }
         case .set(let members), .list(let members): members.reduce(0) { $0 + $1.count + overhead }
@@ -93,6 +94,7 @@ extension Edits {
                 }
             }
         case .stream(let edits): return edits.growthMax
+        case .string(let edits): return edits.growthMax
         case .hyperLogLog(let bytes): return bytes.count + overhead
         }
     }

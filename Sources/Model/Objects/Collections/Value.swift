@@ -3,6 +3,8 @@
 /// A HyperLogLog is a string here, as in Redis.
 public enum Value: Sendable, Equatable {
     case string([UInt8])
+    /// A string that may be too long to hold with its zeros.
+    case sparseString(SparseString)
     /// In insertion order.
     case hash([HashField])
     case set([[UInt8]])
@@ -56,10 +58,15 @@ public enum CollectionType: UInt8, Sendable, CaseIterable {
     case stream = 6
     /// From feature level 5 on: see `DocumentValue`.
     case document = 7
+    /// From feature level 6 on: a long string that is edited in place. See `StringEdits`.
+    case string = 8
 
     /// Whether each cell has a place in insertion order.
     var hasInsertionOrder: Bool { self == .hash || self == .set || self == .document }
 
     /// Whether cells sort by their names, and not by the hashes of these.
-    var isOrderedByName: Bool { self == .list || self == .stream }
+    var isOrderedByName: Bool { self == .list || self == .stream || self == .string }
+
+    /// Whether clients see it as a string.
+    var isString: Bool { self == .hyperLogLog || self == .string }
 }

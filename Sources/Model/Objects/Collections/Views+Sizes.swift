@@ -7,6 +7,7 @@ extension KeyView.Contents {
     public var size: Int {
         switch self {
         case .string(let bytes): bytes.count
+        case .pagedString(let string): string.storedSize
         case .hash(let hash):
             hash.table.sum(hash.table.cells.indices) {
                 hash.isLive($0) ? $0.nameRange.count + hash.table.valueSize(of: $0) : 0

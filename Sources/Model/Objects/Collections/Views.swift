@@ -5,6 +5,7 @@ public struct KeyView: Sendable {
     /// A HyperLogLog is a string. Only a stream can be empty.
     public enum Contents: Sendable {
         case string([UInt8])
+        case pagedString(PagedStringView)
         case hash(HashView)
         case set(SetView)
         case sortedSet(SortedSetView)
@@ -26,6 +27,7 @@ extension KeyView.Contents {
     public var value: Value {
         switch self {
         case .string(let bytes): .string(bytes)
+        case .pagedString(let string): Value(string.sparse)
         case .hash(let hash): .hash(hash.allFields())
         case .set(let set): .set(set.allMembers())
         case .sortedSet(let set): .sortedSet(set.members(in: 0..<set.count))
@@ -40,7 +42,7 @@ extension Object {
     /// The type of the value that is shown, expired or not, as `TYPE` replies it.
     public var typeName: String {
         switch collectionType {
-        case nil, .hyperLogLog: "string"
+        case nil, .hyperLogLog, .string: "string"
         case .hash: "hash"
         case .set: "set"
         case .sortedSet: "zset"
@@ -59,7 +61,7 @@ extension Object {
     /// Whether a client sees a value that string commands reject.
     public func showsCollection(nowMs: UInt64) -> Bool {
         guard let type = collectionType else { return false }
-        return type != .hyperLogLog && !isExpired(nowMs: nowMs)
+        return !type.isString && !isExpired(nowMs: nowMs)
     }
 
     /// What a command sees at `nowMs`, or nil when the key is absent, deleted or expired.
@@ -79,6 +81,7 @@ extension Object {
             case .stream: .stream(StreamView(table: table))
             case .document: .document(DocumentView(table: table))
             case .hyperLogLog: .string(table.hyperLogLogBytes)
+            case .string: .pagedString(PagedStringView(table: table))
             }
         return KeyView(contents: contents, deadlineMs: deadlineMs)
     }
@@ -127,10 +130,11 @@ public struct HashView: Sendable {
     }
 
     /// In insertion order.
-    public func allFields() -> [HashField] { indexed.table.inInsertionOrder(field) }
+    public func allFields() -> [HashField] { table.inInsertionOrder(liveField) }
 
     func isLive(_ item: PackedItem) -> Bool {
-        table.index.isEmpty || Cell(item, type: .hash).isLive(nowMs: nowMs)
+        table.index.isEmpty
+            || item.loneRemovalStamp == nil && Cell(item, type: .hash).isLive(nowMs: nowMs)
     }
 
     private func liveField(_ item: PackedItem) -> HashField? { isLive(item) ? field(item) : nil }
@@ -287,13 +291,17 @@ extension CellTable {
             cursor: end < cells.count ? cursor.next(at: cells[end].key) : 0)
     }
 
-    func inInsertionOrder<Element>(_ element: (PackedItem) -> Element) -> [Element] {
-        var orders: [(order: UInt64, rank: Int)] = []
-        orders.reserveCapacity(cells.count)
-        let elements = cells.map(cells.indices) { item in
-            let order = PlainCell(item, type: type)?.order ?? Cell(item, type: type).order
-            orders.append((order, orders.count))
-            return element(item)
+    /// - Parameter element: nil leaves the cell out.
+    func inInsertionOrder<Element>(_ element: (PackedItem) -> Element?) -> [Element] {
+        var (elements, orders) = ([Element](), [(order: UInt64, rank: Int)]())
+        elements.reserveCapacity(elementCount)
+        orders.reserveCapacity(elementCount)
+        cells.forEach(in: cells.indices) { item in
+            guard let found = element(item) else { return }
+            orders.append(
+                (PlainCell(item, type: type)?.order ?? Cell(item, type: type).order, elements.count)
+            )
+            elements.append(found)
         }
         orders.sort { $0.order < $1.order }
         return orders.map { elements[$0.rank] }

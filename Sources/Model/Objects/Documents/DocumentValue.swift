@@ -87,11 +87,6 @@ public struct DocumentView: Sendable {
     }
 }
 
-extension Object {
-    /// Whether it has the cells of a document, shown or not.
-    public var holdsDocument: Bool { collections?.table(.document) != nil }
-}
-
 extension [UInt8] {
     /// The first member opens the object.
     fileprivate mutating func appendMember(_ name: ArraySlice<UInt8>, _ value: ArraySlice<UInt8>) {

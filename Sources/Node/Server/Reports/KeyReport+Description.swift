@@ -23,6 +23,7 @@ extension KeyReport.Replica.Object {
         // A collection is one value, whatever was written to it concurrently.
         let sizes =
             object.showsCollection(nowMs: nowMs)
+                || object.collectionType == .string && object.isLive(nowMs: nowMs)
             ? [object.payloadSize] : object.siblings(nowMs: nowMs).map(\.count)
         let latest =
             object.collectionType == nil

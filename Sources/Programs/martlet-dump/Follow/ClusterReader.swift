@@ -114,11 +114,13 @@ struct ClusterReader {
         return copies
     }
 
-    /// Nil unless the key is a collection.
+    /// Nil if the key is absent, or a document.
     private func readInParts(_ original: SourceSummary, with client: Martlet) async throws
         -> KeySummary?
     {
-        guard let key = try await client.readCollection(Key(original.key)) else { return nil }
+        guard let key = try await client.readCollection(Key(original.key), takesString: true) else {
+            return nil
+        }
         var summary = KeySummary(horizonMs: original.summary.horizonMs)
         summary.expiryMs = key.deadlineMs
         try await key.value.forEachPart { part, _ in summary.add(part) }

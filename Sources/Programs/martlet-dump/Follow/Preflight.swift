@@ -237,6 +237,7 @@ struct Preflight {
                 "method": .string(scans ? "scan" : "replication"),
                 "notes": .array(allNotes.map(JSON.string)),
                 "value_bytes_max": .integer(limits.valueSizeMax),
+                "string_bytes_max": .integer(limits.stringSizeMax),
                 "collection_bytes_max": .integer(limits.collectionSizeMax),
             ]
             return CommandLineTool.write(json.text + "\n")
@@ -244,8 +245,9 @@ struct Preflight {
         var lines = servers.map { "Source \($0)." }
         lines.append(
             "Limits: databases 0 to \(KeySelection.databaseCount - 1), keys of "
-                + "\(KeyRequest.keySizeMax) bytes, strings and elements of \(limits.valueSizeMax) "
-                + "bytes, collections of \(limits.collectionSizeMax) bytes.")
+                + "\(KeyRequest.keySizeMax) bytes, strings of \(limits.stringSizeMax) bytes, "
+                + "elements of \(limits.valueSizeMax) bytes, "
+                + "collections of \(limits.collectionSizeMax) bytes.")
         lines.append("Never copied: users, settings, cached scripts and pub/sub messages.")
         lines += allNotes
         lines.append(findings.isEmpty ? "Nothing else was found." : "Will not carry over:")

@@ -203,13 +203,6 @@ struct SourceReader {
             return type == "none" ? .absent : .unsupported("module type \(type)")
         }
         let length = Int(try call([command, key]).number)
-        guard type != "string" else {
-            var bytes: [UInt8] = []
-            for start in stride(from: 0, to: length, by: partSize) {
-                bytes += try call(["GETRANGE", key, start, start + partSize - 1]).bytes
-            }
-            return .value(SpooledValue(.string(bytes)))
-        }
         let meanSize = max(1, size / max(length, 1))
         let value = try await CollectionReader(
             key: Key(key), partSize: partSize, partCountMax: min(1000, partSize / meanSize),

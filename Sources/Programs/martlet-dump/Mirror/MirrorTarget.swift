@@ -254,7 +254,11 @@ final class MirrorTarget {
         }
     }
 
-    private static func size(of write: Write) -> Int { write.reduce(0) { $0 + $1.count } }
+    /// A sparse string counts with its zeros, which the target stores.
+    private static func size(of write: Write) -> Int {
+        let string = write[0] == "RESTORE".storedBytes ? DumpPayload.stringSize(in: write[3]) : nil
+        return write.reduce(string ?? 0) { $0 + $1.count }
+    }
 
     private func budget(of address: String) -> ReadBudget {
         ReadBudget(freeBytes: primaries.first { $0.address == address }?.info.freeBytes)

@@ -1004,7 +1004,8 @@ extension [Rule] {
         .transactionsAtomic, .strictlySerializable, .locksInTime,
     ]
     fileprivate static let merges: Self = [
-        .hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge, .writesMerge,
+        .hashesMerge, .setsMerge, .sortedSetsMerge, .listsMerge, .hyperLogLogsMerge, .pagesMerge,
+        .writesMerge,
     ]
     fileprivate static let trees: Self = [.treesMatchData, .equalRoots]
     fileprivate static let indexes: Self = [.indexesMatchData, .queriesExact]

@@ -48,6 +48,7 @@ final class CollectionChecker: Checker {
             case .sortedSet: .sortedSetsMerge
             case .list: .listsMerge
             case .hyperLogLog: .hyperLogLogsMerge
+            case .string: .pagesMerge
             case .stream, .document: fatalError("streams and documents are not drawn")
             }
     }
@@ -252,7 +253,7 @@ final class CollectionChecker: Checker {
             let last = operation.words[operation.words.count - 1]
             if operation.collectionType != nil { commands.edits.append(operation) }
             switch operation.name {
-            case "HSET", "SADD", "ZADD", "LPUSH", "RPUSH", "PFADD":
+            case "HSET", "SADD", "ZADD", "LPUSH", "RPUSH", "PFADD", "SETRANGE":
                 let element = operation.name == "HSET" ? operation.words[2] : last
                 commands.adds.append((element, operation))
                 commands.addCounts[element, default: 0] += 1
@@ -283,7 +284,8 @@ final class CollectionChecker: Checker {
 
     private static func elements(of value: Value?) -> [[UInt8]] {
         switch value {
-        case nil, .string, .stream, .document: []
+        case nil, .stream, .document: []
+        case .string, .sparseString: value?.sparse?.pages.map { $0.bytes.filter { $0 != 0 } } ?? []
         case .hash(let fields): fields.map(\.name)
         case .set(let members), .list(let members): members
         case .sortedSet(let members): members.map(\.member)

@@ -19,6 +19,7 @@ enum Rule: String, CaseIterable, Sendable {
     case sortedSetsMerge = "sorted sets merge"
     case listsMerge = "lists merge"
     case hyperLogLogsMerge = "HyperLogLogs merge"
+    case pagesMerge = "pages of strings merge"
     case fallbackReads = "fallback reads justified"
     case uniqueDots = "unique dots"
     case stampsGrow = "monotonic timestamps"

@@ -51,6 +51,7 @@ extension Cluster {
         settings.inFlightMax = options.inFlightMax
         settings.parkedMax = options.parkedMax
         settings.valueSizeMax = options.valueSizeMax
+        if let size = options.plainStringSizeMax { settings.plainStringSizeMax = size }
         options.bounds.apply(to: &settings)
         settings.confirmsEpoch = options.confirmsEpoch
         settings.waitsForClock = options.confirmsEpoch && topology.activeMembers.count > 1

@@ -45,6 +45,8 @@ struct ClusterOptions {
     /// Inputs that may wait for a loop when a client's command of another is to join them.
     var mailboxMax = 65_536
     var valueSizeMax = 16 << 20
+    /// Nil for the default.
+    var plainStringSizeMax: Int?
     /// Of each shard; nil for the engine's own.
     var bounds = Bounds()
     var queries = QueryLimits()

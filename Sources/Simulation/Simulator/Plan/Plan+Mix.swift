@@ -47,6 +47,7 @@ extension Plan {
             Int.random(in: steps / 10...steps * 2 / 3, using: &random)
         }
         reshapesWhenEmpty = reshapesWhenEmpty && random.oneIn(2)
+        options.plainStringSizeMax = random.pick([nil, 6, 100])
     }
 
     /// Many small runs find more than a few large ones, and lulls add steps of their own.

@@ -2,6 +2,7 @@ internal import MartletControlPlane
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletObjects
 internal import MartletPlacement
 
 /// What a seed draws before anything happens: the cluster, its clients, and what may go wrong.
@@ -112,6 +113,10 @@ struct Plan {
     /// False if the run is at feature level 5 for some time, where an abandoned write can come
     /// back.
     var usesBallots: Bool { options.builds == nil && options.featureLevel == .highest }
+
+    var hasPagedStrings: Bool {
+        spec.isFullMix && usesBallots && options.valueSizeMax >= SparseString.denseSizeMax
+    }
 
     /// Cuts that end in a burst, and the stall wait. Drawn apart.
     private mutating func drawLongOutages(_ seed: UInt64) {

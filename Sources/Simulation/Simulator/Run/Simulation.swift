@@ -77,7 +77,7 @@ final class Simulation {
             PurgeChecker(), LeftoverChecker(), CountChecker(), RootChecker(), TrafficChecker(),
             MoveChecker(), WatermarkChecker(), RenewalChecker(), RetirementChecker(),
         ]
-        return general + CollectionKey.types.map { CollectionChecker($0) }
+        return general + (CollectionKey.types + [.string]).map { CollectionChecker($0) }
     }
 
     private static func makeClusterCheckers(_ plan: Plan) -> [any Checker] {

@@ -9,7 +9,8 @@ enum Command: Hashable {
     case increment(CollectionType?)
     case set
     case setIfAbsent(ttl: UInt64?)
-    /// Lists, streams and HyperLogLogs ignore the name, and get a new element.
+    /// Lists, streams and HyperLogLogs ignore the name, and get a new element. So do paged strings:
+    /// it is a bit, which shares its page with every second other.
     case add(CollectionType, String = "f")
     /// The element `f`, or the first of a list.
     case remove(CollectionType)
@@ -28,7 +29,7 @@ enum Command: Hashable {
     /// The name of what a write changes.
     func element(at index: Int) -> String {
         switch self {
-        case .add(.list, _), .add(.stream, _), .add(.hyperLogLog, _): "\(index)"
+        case .add(.list, _), .add(.stream, _), .add(.hyperLogLog, _), .add(.string, _): "\(index)"
         case .add(_, let name): name
         case .increment(nil), .set, .setIfAbsent: ""
         default: "f"
@@ -90,6 +91,12 @@ enum Command: Hashable {
             return .assign(text, deadline: ttl.map { .set(nowMs + $0) } ?? .remove, ifAbsent: true)
         case .add(.hash, _): return .edit(.hash([.set(name, value: text, deadline: .remove)]))
         case .add(.document, _): fatalError("documents merge by the rules of hashes")
+        case .add(.string, _):
+            let bits = (new?.values ?? [:]).keys.compactMap { UInt8($0) }.filter {
+                $0 % 2 == index % 2
+            }
+            let page = SparseString.Page(index: index % 2, bytes: [bits.reduce(0) { $0 | 1 << $1 }])
+            return .edit(.string(StringEdits([page], .bitsSet)))
         case .add(.set, _): return .edit(.set([.add(name)]))
         case .add(.sortedSet, _): return .edit(.sortedSet([.set(name, score: Double(value))]))
         case .add(.list, _): return .edit(.list([.pushLast([name])]))
@@ -148,6 +155,9 @@ extension Shown {
         case .string(let bytes) where type == .hyperLogLog:
             let registers = HyperLogLog(bytes: bytes)?.registers.prefix(10) ?? []
             for index in registers.indices where registers[index] > 0 { values["\(index)"] = 1 }
+        case .string where type == .string, .sparseString:
+            let bits = view.value.sparse?.pages.reduce(0) { $0 | $1.bytes[0] } ?? 0
+            for index in 0..<8 where bits & 1 << index != 0 { values["\(index)"] = 1 }
         case .string(let bytes): values[""] = Int(text(bytes))
         case .hash(let fields):
             for field in fields {

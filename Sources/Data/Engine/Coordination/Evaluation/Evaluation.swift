@@ -75,7 +75,11 @@ enum Evaluator {
                 return .reply(.error(CommandFailure.wrongType.text), isFound: true)
             }
             let token = request.key.token(for: object.sighting)
-            let values = object.siblings(nowMs: context.ttlClockMs).map { Reply.bulk($0) }
+            let values =
+                object.collectionType == .string && object.isLive(nowMs: context.ttlClockMs)
+                ? [Operation.get.evaluate(makeInput(object, &context)).reply]
+                : object.siblings(nowMs: context.ttlClockMs).map { Reply.bulk($0) }
+            if let error = values.first, error.isError { return .reply(error, isFound: true) }
             evaluation = .reply(.array([.bulk(token), .array(values)]), isFound: !values.isEmpty)
         case .dynamoExport:
             let object = shown?.object ?? cached.object

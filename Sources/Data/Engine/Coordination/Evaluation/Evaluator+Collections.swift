@@ -18,6 +18,9 @@ extension Evaluator {
             randomSeed: context.now.monotonicNs ^ count << 40,
             expires: !context.routing.isFollowing)
         input.replySizeMax = context.settings.replySizeMax
+        if context.routing.level >= .sixth {
+            input.plainStringSizeMax = context.settings.plainStringSizeMax
+        }
 
         return input
     }
@@ -42,6 +45,10 @@ extension Evaluator {
         var work =
             request.operation.searchesCollection
             ? min(entry.object.memorySize, context.settings.cacheBytesMax / 4) : 0
+        if request.operation.kind == .read, let string = entry.object.pagedString {
+            work += request.operation.workload(
+                onValueOf: min(string.count, SparseString.denseSizeMax))
+        }
         switch evaluation {
         case .reply(let reply, _), .write(let reply, _):
             work += Operation.storingCost * reply.memorySize

@@ -40,8 +40,7 @@ extension Evaluator {
             return .reply(Self.unfit)
         }
         if present.stands(for: incoming, nowMs: nowMs) { return .reply(Self.kept) }
-        // Only ordinary writes check the JSON of a document.
-        if !incoming.holdsDocument, isWithinBounds(incoming, context),
+        if !incoming.needsOrdinaryWrites, isWithinBounds(incoming, context),
             areDotsNew(incoming, present, handle: handle, &store, &context)
         {
             let latest = max(incoming.latestStamp, present.latestStamp)

@@ -38,9 +38,10 @@ struct PagePrefetches: Sendable {
         let partSize = command.request.streamsReply ? settings.replyPartSize : .max
         let work = BulkWork.readPages(
             {
-                let input = EvaluationInput(
+                var input = EvaluationInput(
                     object, nowMs: nowMs, valueSizeMax: settings.valueSizeMax,
                     collectionSizeMax: settings.collectionSizeMax, randomSeed: 0)
+                input.plainStringSizeMax = settings.plainStringSizeMax
                 if ReplySource(operation, input, partSize: partSize) != nil { return result }
                 guard let mutation = operation.evaluate(input).mutation, case .edit = mutation
                 else { return result }

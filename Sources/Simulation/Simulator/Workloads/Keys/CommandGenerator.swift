@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletRESP
 
 /// Fills the templates of a `CommandMix`. The checkers identify a write by its unique value.
@@ -9,6 +10,8 @@ struct CommandGenerator {
     private var random: SeededRandom
     private let valueSizeMax: Int
     private var serial = 0
+    /// Each key's latest page. Never iterated.
+    private var pages: [[UInt8]: Int] = [:]
     /// Each key's latest elements or contexts, and payloads under the empty key. Never iterated.
     private var recent: [[UInt8]: [[UInt8]]] = [:]
 
@@ -28,6 +31,7 @@ struct CommandGenerator {
             case "%": number(in: 1...1 << 40)
             case "?": number(in: 0...24)
             case "T": number(in: 1...Self.ttlMsMax)
+            case "@": newPage(of: key)
             case "+": remember(unique(), for: key)
             case "-": recall(key) ?? unique()
             case "C": random.oneIn(12) ? [] : recall(key) ?? []
@@ -61,6 +65,12 @@ struct CommandGenerator {
 
     private mutating func number(in range: ClosedRange<Int>) -> [UInt8] {
         Array("\(Int.random(in: range, using: &random))".utf8)
+    }
+
+    /// Beyond the size of a plain string.
+    private mutating func newPage(of key: [UInt8]) -> [UInt8] {
+        pages[key, default: 8] += 1
+        return Array("\(pages[key, default: 0] * SparseString.pageSize)".utf8)
     }
 
     /// No value is a prefix of another.

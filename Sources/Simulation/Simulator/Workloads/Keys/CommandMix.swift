@@ -4,7 +4,8 @@ internal import MartletObjects
 ///
 /// `K` is the key and `L` another. `#` is a unique string, and `##` one of any size. `%` is a large
 /// number, `?` a small one, and `T` a short TTL. `+` is a new element and `-` a recent one. `C` is
-/// a causal context and `P` a `DUMP` payload, both from earlier replies.
+/// a causal context and `P` a `DUMP` payload, both from earlier replies. `@` is the offset of a
+/// page that the key has never had.
 struct CommandMix: ExpressibleByStringLiteral {
     let templates: [[String]]
 
@@ -32,6 +33,7 @@ struct CommandMix: ExpressibleByStringLiteral {
         case .sortedSet: "ZRANGE K 0 -1; 3 ZREM K -; ZADD K % -; 4 ZADD K % +"
         case .list: "2 LRANGE K 0 -1; 3 LPOP K; 3 LREM K 0 -; 4 LPUSH K +; 8 RPUSH K +"
         case .hyperLogLog: "STRLEN K; PFADD K -; 8 PFADD K +"
+        case .string: "STRLEN K; 2 BITCOUNT K; 6 SETRANGE K @ +"
         case .stream, .document: fatalError("only sessions' workloads use \(type)s")
         }
     }

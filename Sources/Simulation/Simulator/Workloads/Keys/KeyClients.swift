@@ -52,6 +52,9 @@ final class KeyClients: Workload {
             CollectionKey.types.shuffled(using: &random).prefix(2).flatMap { type in
                 [.lasting, .deleted].map { CollectionKey(type: type, use: $0) }
             } + [CollectionKey(type: .hash, use: .mixed)]
+            + (plan.hasPagedStrings ? [.lasting, .deleted] : []).map {
+                CollectionKey(type: .string, use: $0)
+            }
     }
 
     var isBusy: Bool {

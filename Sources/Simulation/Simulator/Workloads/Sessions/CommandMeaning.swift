@@ -50,7 +50,7 @@ struct CommandMeaning {
         case "LLEN", "SCARD", "HLEN", "XLEN", "ZCARD": if let number { claim(.count(number)) }
         case "HVALS": if let reply { claim(.count(reply.strings.count)) }
         case "LRANGE", "SMEMBERS", "ZRANGE", "HKEYS": if let reply { claim(.lists(reply.strings)) }
-        case "EXISTS", "TOUCH", "STRLEN": if let number { claim(.has(nil, number > 0)) }
+        case "EXISTS", "TOUCH", "STRLEN", "BITCOUNT": if let number { claim(.has(nil, number > 0)) }
         case "FENCE": if let reply { claim(.has(nil, reply != .null)) }
         case "INFO", "DGET", "PERSIST": break
         case "SET", "GETSET", "MSET", "MSETNX": assign()
@@ -125,7 +125,7 @@ struct CommandMeaning {
             write(.add(name, value: value))
         // Concurrent entries with the same ID count as one.
         case "XADD": write(.add(reply?.summary ?? last, value: nil))
-        case "JSON.MERGE": write(.add(last, value: nil))
+        case "JSON.MERGE", "SETRANGE": write(.add(last, value: nil))
         case "PFADD": write(.add(last, value: nil), isCertain: number == 1)
         case "HEXPIRE", "HPERSIST":
             if let reply { claim(.has(last, reply != .array([.integer(-2)]))) }

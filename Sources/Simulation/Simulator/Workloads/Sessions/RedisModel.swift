@@ -27,7 +27,7 @@ struct RedisModel: Hashable {
 
     private static let reads = [
         "GET", "MGET", "LLEN", "LRANGE", "SCARD", "SMEMBERS", "HGET", "HLEN", "HVALS", "XLEN",
-        "ZCARD", "ZRANGE", "FENCE", "HKEYS", "STRLEN", "EXISTS", "TOUCH",
+        "ZCARD", "ZRANGE", "FENCE", "HKEYS", "STRLEN", "EXISTS", "TOUCH", "BITCOUNT",
     ]
 
     static func onlyReads(_ call: Call) -> Bool {
@@ -149,6 +149,13 @@ struct RedisModel: Hashable {
         case "RENAME":
             self[words[2]] = exchange(&self[key], with: [])
             return .ok
+        // Each element has a page of its own, and the string's length up to it as its value.
+        case "SETRANGE":
+            let end = (Int(words[2]) ?? 0) + words[3].utf8.count
+            _ = insert(Element(name: words[3], value: "\(end)"), into: key)
+            return Self.count(self[key].compactMap { Int($0.value) }.max() ?? 0)
+        case "BITCOUNT":
+            return Self.count(self[key].flatMap(\.name.utf8).reduce(0) { $0 + $1.nonzeroBitCount })
         case "LLEN", "SCARD", "HLEN", "XLEN", "ZCARD": return Self.count(self[key].count)
         case "LRANGE", "SMEMBERS", "ZRANGE", "HKEYS": return Self.list(self[key].map(\.name))
         default: return runOnSequence(words) ?? runOnMembers(words)
