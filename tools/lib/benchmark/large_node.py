@@ -141,7 +141,7 @@ def run_kvrocks(programs: Untyped, keys: int, steps: Steps) -> None:
     target.call("SLAVEOF", *master.addresses[0])
     wait_for("a sync", lambda: target.call("EXISTS", data.key_of(keys - 1)), HOUR)
     # A small run can still be in the live WAL.
-    kind = "WAL replay" if source.info()["sync_full"] == "0" else "full sync"
+    kind = "WAL replay" if b"sync_full:0" in source.call("INFO", "stats") else "full sync"
     folder = Path(target.call("CONFIG", "GET", "dir")[1].decode())
     steps.add(f"Kvrocks: {kind}", data.Usage.of(pids) - before, pids, [folder])
 

@@ -98,7 +98,7 @@ def prepare_large_ones(address):
 def prepare_cold_ones(address):
     with Connection(address) as connection:
         for index in range(COLD):
-            connection.ask("SETRANGE", f"{LARGE_KEY}:{index}", LARGE - 1, "v")
+            connection.ask("SET", f"{LARGE_KEY}:{index}", "v" * LARGE)
 
 
 def prepare_long_texts(address):
