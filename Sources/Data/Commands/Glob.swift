@@ -106,7 +106,8 @@ public struct Glob: Sendable, Equatable {
         return place == parts.count || place == parts.count - 1 && parts[place] == .star
     }
 
-    /// Shift-And (Baeza-Yates and Gonnet 1992): bit n says that n parts other than stars have matched.
+    /// Shift-And (Baeza-Yates and Gonnet 1992): bit n says that n parts other than stars have
+    /// matched.
     private func matchesInParallel(_ text: [UInt8]) -> Bool {
         let width = parts.count / 64 + 1
         var states = [UInt64](repeating: 0, count: width)

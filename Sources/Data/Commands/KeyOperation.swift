@@ -99,6 +99,8 @@ struct WorkEstimate: Sendable {
     var perValueByte = 0
     /// The value's size is clamped to this range first.
     var sizes = 0...Int.max
+    /// The size that a string has afterwards at least, which counts only where it cannot be paged.
+    var stringEnd = 0
 
     /// Negligible, whatever the value's size.
     static let constant = WorkEstimate()
@@ -119,6 +121,15 @@ struct WorkEstimate: Sendable {
 
     static func rewritesValue(adding size: Int) -> WorkEstimate {
         WorkEstimate(fixed: Operation.storingCost * size, perValueByte: Operation.storingCost)
+    }
+
+    /// Edits `count` bytes of a string. A write beyond the longest string fails without growing it.
+    static func writes(_ count: Int, at offset: Int64) -> WorkEstimate {
+        var estimate = rewritesValue(adding: count)
+        if offset < Int64(EvaluationInput.valueSizeMaxOfRedis) {
+            estimate.stringEnd = Int(offset) + count
+        }
+        return estimate
     }
 
     func bytes(onValueOf size: Int) -> Int {

@@ -25,8 +25,8 @@ extension RocksDBStorage {
     ) throws(StorageError) -> Bool {
         checkOpen()
         let free = try DataDirectory.freeBytes(options.directory)
-        // After a failed flush, RocksDB resumes only once no background job is left. Until then each
-        // compaction fails and holds its thread for a second, so a series of them would prevent that.
+        // After a failed flush, RocksDB resumes only once no background job is left. Until then
+        // each compaction fails and holds its thread for a second, so a series would prevent that.
         guard free > reclaimBytes, try handles.write(WriteBatch(), mayStall: false) != .diskFull
         else { return false }
         handles.compact(family, from: start, to: end, isForced: isForced)

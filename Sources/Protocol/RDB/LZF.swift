@@ -13,7 +13,7 @@ enum LZF {
     ///     nnnooooo oooooooo            n + 2 bytes from o + 1 back, n in 1...6
     ///     111ooooo nnnnnnnn oooooooo   n + 9 bytes from o + 1 back
     ///
-    /// - Parameter take: gets the output whenever it exceeds `pieceSize`. Only the rest is returned.
+    /// - Parameter take: gets the output whenever it exceeds `pieceSize`. The rest is returned.
     static func decompress(
         _ bytes: [UInt8], size: Int, pieceSize: Int = .max,
         take: (ArraySlice<UInt8>) throws -> Void = { _ in }

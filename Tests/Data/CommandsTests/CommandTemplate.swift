@@ -86,10 +86,14 @@ struct CommandTemplate {
             if ["N", "-N", "N0", "N0-1"].contains(word) {
                 return word.replacing("N", with: "\(size)")
             }
-            return word.replacing(
-                "#", with: "\((isVaried ? turn + 1 : 0) + (isMissing ? size : 0))"
-            )
-            .replacing("%", with: isVaried ? "\(turn + 1)" : "").replacing("V", with: values[place])
+            return word.reduce(into: "") { text, letter in
+                switch letter {
+                case "#": text += "\((isVaried ? turn + 1 : 0) + (isMissing ? size : 0))"
+                case "%": text += isVaried ? "\(turn + 1)" : ""
+                case "V": text += values[place]
+                default: text.append(letter)
+                }
+            }
         }
         var (result, place) = ([String](), 0)
         while place < words.count {

@@ -49,6 +49,7 @@ struct ModelStore {
         guard case .key(let request) = Invocation.interpret(arguments: request.arguments) else {
             return .error("ERR the request cannot be forwarded")
         }
+        let exists = objects[request.key] != nil
         var object = objects.removeValue(forKey: request.key) ?? Object()
         var input = EvaluationInput(
             object, nowMs: nowMs, valueSizeMax: valueSizeMax,
@@ -63,7 +64,8 @@ struct ModelStore {
                 Timestamp(wallMs: nowMs), Timestamp(rawValue: object.latestStamp.rawValue + 1))
             object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
         }
-        objects[request.key] = object
+        if exists || outcome.mutation != nil { objects[request.key] = object }
+
         return outcome.reply
     }
 

@@ -64,6 +64,8 @@ import Testing
         #expect(error("BITFIELD k \(fields)").contains("split it"))
         store.run(line: "SETBIT k 4294967295 1")
         #expect(error("BITOP NOT other k").contains("exceeds maximum"))
+        store.run(line: "SETBIT shorter 2400000000 0")
+        #expect(error("BITOP NOT other shorter").contains("pages of zeros"))
     }
 
     @Test mutating func `a backup's string is restored in parts`() throws {

@@ -1,11 +1,13 @@
 import MartletCausality
 import MartletCommands
 import MartletEssentials
+import MartletMembership
 import MartletObjects
 import MartletRESP
 import Testing
 
 @testable import MartletEngine
+@testable import MartletSimulator
 
 /// Commands on large values, of which a pass of the loop carries out a few.
 @Suite struct HeavyWorkTests {
@@ -13,9 +15,16 @@ import Testing
     /// What a pass goes through is 64 such values.
     private static let perPass = 64
 
+    /// At this feature level a short command can make a large string.
+    private var withoutPages: Cluster.Options {
+        var options = Cluster.Options()
+        options.featureLevel = .fifth
+        return options
+    }
+
     /// Holds a value of that size.
     private func replica(_ bounds: HeavyWorkBounds = HeavyWorkBounds()) throws -> Replica {
-        var replica = try Replica(heavyWork: bounds)
+        var replica = try Replica(options: withoutPages, heavyWork: bounds)
         replica.openLinks()
         let value = [UInt8](repeating: 1, count: Self.size)
         replica.request("large", .set(value), client: 9, timeoutMs: 1000)
@@ -49,6 +58,20 @@ import Testing
         }
         #expect(replica.plane.inFlightCount == 0)
         #expect(replica.plane.nextWakeNs > replica.nowNs + 1_000_000)
+    }
+
+    @Test func `the zeros of a paged string count as work`() throws {
+        var replica = try Replica()
+        replica.openLinks()
+        let last = [Array("\(16 << 20)".utf8), [1]]
+        replica.request(
+            "sparse", Operation("SETRANGE", arguments: last), client: 9, timeoutMs: 1000)
+        replica.load()
+        replica.commit()
+        replica.pass(ms: 1)
+        #expect(replica.repliesByClient[9]?.last == .integer(16 << 20 + 1))
+        for _ in 0..<5 { replica.request("sparse", Operation("DIGEST"), timeoutMs: 1000) }
+        #expect(answers(replica, to: 1) == 1)
     }
 
     /// Others are answered before them: the shard ticks when it has done everything else.
@@ -167,7 +190,7 @@ import Testing
     /// A few bytes ask for each, and the disk has nothing of them: all come back from it at once.
     @Test(arguments: [1, 2])
     func `so are large values that are made of nothing`(r: Int) throws {
-        var replica = try Replica()
+        var replica = try Replica(options: withoutPages)
         replica.openLinks()
         let count = 20
         for index in 0..<count {

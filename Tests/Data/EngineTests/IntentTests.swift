@@ -37,7 +37,8 @@ import Testing
     }
 
     @Test func `a crash of all nodes keeps all of a commit above 16 MiB`() throws {
-        let test = try SessionCluster(nodes: 5)
+        // Without pages, these strings are stored with their zeros.
+        let test = try SessionCluster(nodes: 5) { $0.featureLevel = .fifth }
         let keys = [test.keys { $0.contains(1) }[0], test.keys { !$0.contains(1) }[0]]
         try test.send("[SETRANGE \(keys[0]) 9000000 x, SETRANGE \(keys[1]) 9000000 x]")
         let first = ObjectKey(Array(keys[0].utf8))

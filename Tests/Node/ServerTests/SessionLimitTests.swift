@@ -75,7 +75,8 @@ extension ProcessTests {
             let before = try TestServer.martlet(settings)
             let keys = (0..<60).map { "large:\($0)" }
             let writer = try before.client()
-            for key in keys { try writer.run("SETRANGE", key, "\((16 << 20) - 1)", "v") }
+            let value = String(repeating: "v", count: 16 << 20)
+            for key in keys { try writer.run("SET", key, value) }
             before.stop()
             try withExtendedLifetime(before) {
                 // Replaying the log and compacting such values takes memory, too.

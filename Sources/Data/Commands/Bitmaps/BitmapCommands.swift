@@ -91,7 +91,7 @@ enum BitmapCommands {
         let offset = try bitOffset(arguments.argument(2))
         let isOn = bitValue(arguments.integer(3))
         return KeyOperation(
-            .readModifyWrite, traits: .mayBeRedundant
+            .readModifyWrite, workload: .writes(1, at: offset >> 3), traits: .mayBeRedundant
         ) {
             input throws(CommandFailure) in
             try check(offset, input)
@@ -247,11 +247,11 @@ enum BitmapCommands {
     }
 
     private static func operation(_ steps: [BitFieldStep]) -> KeyOperation {
-        let isRead = steps.allSatisfy(\.isRead)
-        var workload = isRead ? WorkEstimate.constant : .rewritesValue(adding: 0)
+        let last = steps.filter { !$0.isRead }.map(\.offset).max()
+        var workload = last.map { WorkEstimate.writes(9, at: $0 >> 3) } ?? .constant
         // Fields are read and written bit by bit.
         workload.fixed = 64 * steps.count
-        return KeyOperation(isRead ? .read : .readModifyWrite, workload: workload) {
+        return KeyOperation(last == nil ? .read : .readModifyWrite, workload: workload) {
             input throws(CommandFailure) in
             try apply(steps, input)
         }

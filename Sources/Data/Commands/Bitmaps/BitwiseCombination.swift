@@ -25,6 +25,8 @@ struct BitwiseCombination: MultiKeyCommand {
         var others: [UInt8] = []
     }
 
+    private static let invertedZerosMax = 64 << 20
+
     private let combining: Operator
     private let destination: [UInt8]
     private var sources: ValueReader
@@ -105,6 +107,14 @@ struct BitwiseCombination: MultiKeyCommand {
             throw CommandFailure(
                 "ERR the result exceeds maximum allowed size (\(Object.payloadSizeMax) bytes)")
         }
+        // It alone makes pages of which no source has any, and each is copied several times.
+        if combining == .not,
+            (added - source.pages.count) * SparseString.pageSize > Self.invertedZerosMax
+        {
+            throw CommandFailure(
+                "ERR the result exceeds maximum allowed size: BITOP NOT inverts at most "
+                    + "\(Self.invertedZerosMax) bytes of pages of zeros")
+        }
         var earlier = combining == .and ? exchange(&pages, with: [:]) : [:]
         for new in source.pages {
             guard !isFirst else {
@@ -136,7 +146,8 @@ struct BitwiseCombination: MultiKeyCommand {
         let (count, size) = (count ?? 0, SparseString.pageSize)
         let last = (count - 1) / size
         var result = SparseString()
-        for index in combining == .not ? Array(0...last) : Set(pages.keys).union([last]).sorted() {
+        let stored: [Int] = pages.sorted { $0.key < $1.key }.map(\.key).filter { $0 < last }
+        for index in combining == .not ? Array(0...last) : stored + [last] {
             var page = pages.removeValue(forKey: index) ?? Page()
             page.result.pad(to: min(size, count - index * size))
             page.others.pad(to: page.result.count)

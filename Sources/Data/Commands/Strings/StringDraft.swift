@@ -41,7 +41,8 @@ struct StringDraft {
                     in: (start..<start + SparseString.pageSize).clamped(to: 0..<originalCount))
             guard pages.count * SparseString.pageSize <= changeSizeMax else {
                 throw CommandFailure(
-                    "ERR the command would change more than \(pages.count) pages of the string: split it"
+                    "ERR the command would change more than \(pages.count) pages of the string: "
+                        + "split it"
                 )
             }
             page.pad(to: place + part.count)
@@ -54,7 +55,7 @@ struct StringDraft {
     }
 
     func mutation(_ kind: StringEdits.Kind = .edited) -> Mutation {
-        let changed = pages.map(SparseString.Page.init).sorted { $0.index < $1.index }
+        let changed = pages.sorted { $0.key < $1.key }.map(SparseString.Page.init)
         guard !original.isPaged, count <= plainSizeMax else {
             return .edit(.string(StringEdits(changed, kind)))
         }

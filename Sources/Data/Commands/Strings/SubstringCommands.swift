@@ -107,7 +107,9 @@ enum SubstringCommands {
         let offset = try arguments.requiredInteger(2)
         guard offset >= 0 else { throw CommandFailure("ERR offset is out of range") }
         let value = arguments.argument(3)
-        return KeyOperation(.readModifyWrite, payloadSize: value.count) {
+        return KeyOperation(
+            .readModifyWrite, payloadSize: value.count, workload: .writes(value.count, at: offset)
+        ) {
             input throws(CommandFailure) in
             let count = try input.stringRanges()?.count ?? 0
             return value.isEmpty

@@ -90,7 +90,9 @@ struct ReplicaStore: Sendable {
     /// The size by which a command's work is estimated. Most commands on a large collection touch
     /// little of it, so it counts only once the pass has used up its budget.
     func size(of handle: CacheHandle, isPassSpent: Bool) -> Int {
-        cache[handle].spill == nil || isPassSpent ? Int(cache[handle].size) : 0
+        guard isPassSpent else { return cache[handle].spill == nil ? Int(cache[handle].size) : 0 }
+        // Zeros are not stored, but they are read.
+        return max(Int(cache[handle].size), cache[handle].object.pagedString?.count ?? 0)
     }
 
     /// Reads an object in place.

@@ -17,8 +17,8 @@ internal import MartletEssentials
 //              1970 at which the last field expires plus 1, or 0
 //
 // The flags of an outline's table: 1 some cell has content. From feature level 5 on, 2 the varint
-// number of cells with only marks follows, and 4 the u64 timestamp of the latest content. From feature
-// level 6 on, 8 a paged string lacks its root.
+// number of cells with only marks follows, and 4 the u64 timestamp of the latest content. From
+// feature level 6 on, 8 a paged string lacks its root.
 
 extension Collections {
     /// - Parameter generation: nil for a whole record.

@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletMembership
 
 /// Decides which commands on large values wait for a later pass of the event loop, and when that
 /// pass is due.
@@ -15,13 +16,22 @@ struct HeavyWork: Sendable {
     private(set) var wakeNs = UInt64.max
     private var pausedUntilNs: UInt64 = 0
 
+    static func workload(of operation: Operation, size: Int, _ context: borrowing ShardContext)
+        -> Int
+    {
+        context.routing.level >= .sixth
+            ? operation.workload(onValueOf: size) : operation.workload(onPlainValueOf: size)
+    }
+
     /// The line in which a command waits; nil if it runs now.
     ///
     /// - Parameter size: of its object; nil until that is loaded.
-    static func line(for operation: Operation, size: Int?, hasTurn: Bool, _ meter: WorkMeter)
+    static func line(
+        for operation: Operation, size: Int?, hasTurn: Bool, _ context: borrowing ShardContext
+    )
         -> Line?
     {
-        let work = operation.workload(onValueOf: size ?? 0)
+        let (work, meter) = (workload(of: operation, size: size ?? 0, context), context.work)
         if operation.kind != .read, work >= meter.writeMax { return .disk }
         if hasTurn { return nil }
         if meter.isSpent { return work >= meter.bounds.workMin ? .nextPass : nil }
@@ -33,7 +43,7 @@ struct HeavyWork: Sendable {
         _ operation: Operation, on handle: CacheHandle, _ store: inout ReplicaStore,
         _ context: borrowing ShardContext
     ) -> Bool {
-        operation.workload(onValueOf: store.size(of: handle, isPassSpent: true))
+        workload(of: operation, size: store.size(of: handle, isPassSpent: true), context)
             >= context.work.bounds.workMin
     }
     mutating func noteWaiting(nowNs: UInt64) { wakeNs = min(wakeNs, max(nowNs, pausedUntilNs)) }

@@ -70,7 +70,8 @@ extension Coordination {
             return false
         }
         // A short command may create a large value.
-        if !ofHints { context.work.spend(request.operation.workload(onValueOf: 0)) }
+        let work = HeavyWork.workload(of: request.operation, size: 0, context)
+        if !ofHints { context.work.spend(work) }
         let token = storeWaiters.add(
             .queue(queue), bytes: request.operation.payloadSize, nowNs: context.now.monotonicNs
         ) { waiter in

@@ -185,13 +185,13 @@ extension Coordination {
         var planned = context.work.spent
         while max(planned, context.work.spent) < bounds.passMax {
             let stalled = queues.first(in: .disk).flatMap {
-                let isReady = workload(ofHeadOf: $0, &store).bytes < context.work.writeMax
+                let isReady = workload(ofHeadOf: $0, &store, context).bytes < context.work.writeMax
                 return isReady ? $0 : nil
             }
             guard let lane = stalled ?? queues.first(in: .nextPass) else { break }
             rejectLateHeads(of: lane, &context)
             if let head = queues[lane].commands.first {
-                let work = workload(ofHeadOf: lane, &store)
+                let work = workload(ofHeadOf: lane, &store, context)
                 planned += max(work.bytes, work.isCached ? bounds.leastOfOne : bounds.workMin)
                 // The node that forwarded a command keeps counting from its arrival.
                 switch queues[lane].source {
@@ -207,12 +207,14 @@ extension Coordination {
             awaitsDisk: queues.first(in: .disk) != nil)
     }
 
-    private mutating func workload(ofHeadOf lane: LaneID, _ store: inout ReplicaStore) -> (
+    private mutating func workload(
+        ofHeadOf lane: LaneID, _ store: inout ReplicaStore, _ context: borrowing ShardContext
+    ) -> (
         bytes: Int, isCached: Bool
     ) {
         let request = queues[queues.head(of: lane)].command.request
         let handle = store.peek(request.key)
         let size = handle.map { store.size(of: $0, isPassSpent: false) } ?? 0
-        return (request.operation.workload(onValueOf: size), handle != nil)
+        return (HeavyWork.workload(of: request.operation, size: size, context), handle != nil)
     }
 }

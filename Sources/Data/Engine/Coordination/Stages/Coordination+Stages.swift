@@ -189,7 +189,7 @@ extension Coordination {
             let line = HeavyWork.line(
                 for: command.request.operation,
                 size: found.map { store.size(of: $0, isPassSpent: context.work.isSpent) },
-                hasTurn: turn.isGranted || awaited != nil && needsRead(), context.work)
+                hasTurn: turn.isGranted || awaited != nil && needsRead(), context)
             if let line { return .stop(.wait(line)) }
         }
         guard let handle = found else { return .stop(.load(ofHints: false)) }
