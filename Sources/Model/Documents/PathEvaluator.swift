@@ -22,7 +22,7 @@ public struct PathEvaluator {
     private let budget: Int
     public private(set) var spent = 0
     /// The values of filters' paths from the root, by their text. Looked up and never iterated.
-    private var absolutes: [[UInt8]: Range<Int>?] = [:]
+    private var absolutes: [[UInt8]: [Value]] = [:]
 
     /// The budget lets `..` read the document at each level. It follows the document's size, so
     /// that many small ones cost no more than a large one: at most half a second besides 16 reads.
@@ -127,37 +127,51 @@ public struct PathEvaluator {
             return true
         case .not(let filter): return try !holds(filter, for: current)
         case .exists(.literal(let literal)): return literal.bytes.first == UInt8(ascii: "t")
-        case .exists(let operand): return try value(of: operand, for: current) != nil
+        case .exists(let operand): return try !values(of: operand, for: current).isEmpty
         case .compare(let left, let comparison, let right):
-            // As in Redis, a comparison with a value that does not exist is false.
-            guard let left = try value(of: left, for: current),
-                let right = try value(of: right, for: current)
-            else { return false }
-            try spend(on: left.range)
-            try spend(on: right.range)
-            return switch comparison {
-            case .equal: Self.isEqual(left, right)
-            case .unequal: !Self.isEqual(left, right)
-            case .less: Self.isLess(left, right)
-            case .greater: Self.isLess(right, left)
-            case .atMost: Self.isLess(left, right) || Self.isEqual(left, right)
-            case .atLeast: Self.isLess(right, left) || Self.isEqual(left, right)
+            let (left, right) = (
+                try values(of: left, for: current), try values(of: right, for: current)
+            )
+            // As in Redis, one pair decides, and what does not exist differs from everything.
+            for one in left {
+                for other in right {
+                    try spend(on: one.range)
+                    try spend(on: other.range)
+                    if Self.isMet(comparison, one, other) { return comparison != .unequal }
+                }
             }
+            return comparison == .unequal
         }
     }
 
-    private mutating func value(of operand: PathFilter.Operand, for current: Match)
-        throws(TooExpensive) -> Value?
+    /// `!=` is met by an equal pair, which makes it false.
+    private static func isMet(_ comparison: PathFilter.Comparison, _ left: Value, _ right: Value)
+        -> Bool
+    {
+        let isScalar = ![.array, .object].contains(left.text.kind(of: left.range))
+        return switch comparison {
+        case .equal, .unequal: isEqual(left, right)
+        case .less: isLess(left, right)
+        case .greater: isLess(right, left)
+        case .atMost: isLess(left, right) || isScalar && isEqual(left, right)
+        case .atLeast: isLess(right, left) || isScalar && isEqual(left, right)
+        }
+    }
+
+    private mutating func values(of operand: PathFilter.Operand, for current: Match)
+        throws(TooExpensive) -> [Value]
     {
         switch operand {
-        case .literal(let literal): return (literal, literal.root)
+        case .literal(let literal): return [(literal, literal.root)]
         case .path(let path, isAbsolute: false):
-            return try matches(of: path, from: current).first.map { (text, $0.value) }
+            return try matches(of: path, from: current).map { (text, $0.value) }
         case .path(let path, isAbsolute: true):
-            if let known = absolutes[path.text] { return known.map { (text, $0) } }
-            let found = try matches(of: path).first?.value
-            absolutes[path.text] = .some(found)
-            return found.map { (text, $0) }
+            if let known = absolutes[path.text] { return known }
+            let found: [Value] = try matches(of: path).map { (text, $0.value) }
+            // Holding them counts as work, so that many such paths take bounded memory.
+            try spend(on: 0..<found.count * MemoryLayout<Value>.stride)
+            absolutes[path.text] = found
+            return found
         }
     }
 
@@ -169,6 +183,10 @@ public struct PathEvaluator {
     }
 
     private static func isLess(_ left: Value, _ right: Value) -> Bool {
+        if left.text.kind(of: left.range) == .boolean, right.text.kind(of: right.range) == .boolean
+        {
+            return left.text.bytes[left.range.lowerBound] < right.text.bytes[right.range.lowerBound]
+        }
         if let first = left.text.string(left.range), let second = right.text.string(right.range) {
             return first.lexicographicallyPrecedes(second)
         }

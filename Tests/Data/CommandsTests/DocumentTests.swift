@@ -48,6 +48,21 @@ import Testing
             """)
     }
 
+    @Test mutating func `missing members, nulls and short arrays are treated as in Redis`() {
+        expect(
+            """
+            JSON.SET d $ {"a":[1],"t":[{"state":"done"},{"state":"new"},{"id":3}],"n":1} → OK
+            JSON.GET d $.t[?(@.state!="done")] → [{"state":"new"},{"id":3}]
+            JSON.GET d $.t[?(@.state=="done")] → [{"state":"done"}]
+            JSON.MERGE d $.n null → OK
+            JSON.GET d $.n → [null]
+            JSON.MERGE d $.new {"email":null} → OK
+            JSON.GET d $.new → [{"email":null}]
+            JSON.ARRTRIM d $.a 0 -2 → (1)
+            JSON.GET d $.a → [[1]]
+            """)
+    }
+
     @Test mutating func `updates keep the TTL and the order of members`() {
         expect(
             """

@@ -123,7 +123,7 @@ enum DocumentUpdates {
         return update(.array, at: path, arguments) { text, match in
             let (all, count) = (match.value.inner, text.count(of: match.value))
             let first = start < 0 ? max(0, start + count) : start
-            let last = stop < 0 ? stop + count : min(stop, count - 1)
+            let last = min(stop < 0 ? max(0, stop + count) : stop, count - 1)
             guard first <= last else { return (.integer(0), [Splice(all, with: [])]) }
             let kept = text.elements(first...last, of: match.value)
             let cuts = [all.lowerBound..<kept.lowerBound, kept.upperBound..<all.upperBound]

@@ -82,11 +82,9 @@ enum DocumentWrites {
                 draft = try Self.draft(input, for: [path])
             }
             let (matches, text) = (try draft.distinctMatches(of: path), draft.text)
-            if kind == .null, !path.isRoot {
-                try draft.apply(text.removing(matches.map(\.whole)))
-            } else if matches.isEmpty {
-                let value = JSONText(compact: text.merging(patch, into: 0..<0))
-                guard try draft.set(path, to: value, .always) else { return Outcome(.null) }
+            // As in Redis, a new value is stored as it is given, with its nulls.
+            if matches.isEmpty {
+                guard try draft.set(path, to: patch, .always) else { return Outcome(.null) }
             } else {
                 try draft.checkSize(matches.count * patch.bytes.count)
                 try DocumentDraft.checkDepth((matches.map(\.depth).max() ?? 0) + patch.depth)
