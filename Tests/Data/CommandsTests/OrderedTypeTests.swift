@@ -1,12 +1,12 @@
 import Foundation
 import MartletEssentials
-import MartletObjects
 import MartletRDB
 import MartletRESP
 import MartletTestSupport
 import Testing
 
 @testable import MartletCommands
+@testable import MartletObjects
 
 /// Sorted sets, lists and geospatial indexes.
 @Suite struct OrderedTypeTests {

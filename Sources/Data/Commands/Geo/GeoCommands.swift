@@ -127,7 +127,7 @@ enum GeoCommands {
 
     private static func distance(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         guard arguments.argumentCount <= 5 else { throw .syntax }
-        let unit = arguments.argumentCount == 5 ? try GeoUnit(arguments.keyword(4)) : .meter
+        let unit = arguments.argumentCount == 5 ? try GeoUnit(arguments.argument(4)) : .meter
         return KeyOperation(.read, workload: .constant) { input throws(CommandFailure) in
             guard let set = try input.sortedSet(), let from = set.score(of: arguments.argument(2)),
                 let to = set.score(of: arguments.argument(3))

@@ -151,7 +151,7 @@ struct GeoSearch {
     private mutating func readRadius(at index: Int) throws(CommandFailure) {
         let radius = try length("radius", at: index)
         guard radius >= 0 else { throw CommandFailure("ERR radius cannot be negative") }
-        unit = try GeoUnit(arguments.keyword(index + 1))
+        unit = try GeoUnit(arguments.argument(index + 1))
         shape = .circle(radius: radius * unit.meters)
     }
 
@@ -160,7 +160,7 @@ struct GeoSearch {
         guard width >= 0, height >= 0 else {
             throw CommandFailure("ERR height or width cannot be negative")
         }
-        unit = try GeoUnit(arguments.keyword(index + 2))
+        unit = try GeoUnit(arguments.argument(index + 2))
         shape = .box(width: width * unit.meters, height: height * unit.meters)
     }
 

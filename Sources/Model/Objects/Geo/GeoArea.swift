@@ -1,7 +1,7 @@
 /// A circle or a box around a point, and the ranges of scores in which its points can be.
-struct GeoArea: Sendable {
+public struct GeoArea: Sendable {
     /// In meters: not negative, but possibly infinite.
-    enum Shape: Sendable {
+    public enum Shape: Sendable {
         case circle(radius: Double)
         case box(width: Double, height: Double)
     }
@@ -12,11 +12,13 @@ struct GeoArea: Sendable {
     ]
     private static let halfEquator = 20_037_726.37
 
-    let center: GeoPoint
-    let shape: Shape
+    private let center: GeoPoint
+    private let shape: Shape
+
+    public init(center: GeoPoint, shape: Shape) { (self.center, self.shape) = (center, shape) }
 
     /// Meters from the center; nil if the point is outside.
-    func distance(to point: GeoPoint) -> Double? {
+    public func distance(to point: GeoPoint) -> Double? {
         switch shape {
         case .circle(let radius):
             let distance = center.distance(to: point)
@@ -31,7 +33,7 @@ struct GeoArea: Sendable {
 
     /// Disjoint ranges that hold every point of the area: the cells of a coarser grid in which the
     /// center's cell and its neighbors cover it.
-    var scoreRanges: [Range<Double>] {
+    public var scoreRanges: [Range<Double>] {
         let reach = reachInDegrees
         var bits = finestBits
         while true {

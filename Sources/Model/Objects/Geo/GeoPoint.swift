@@ -1,29 +1,23 @@
-internal import MartletRESP
-
 /// A place on the Earth, in degrees. A sorted set stores it as a score: the number of its cell in a
 /// grid of 2^26 columns and rows, with the bits of column and row interleaved.
-struct GeoPoint: Sendable {
+public struct GeoPoint: Sendable {
     /// The bits of a column or a row.
     static let precision = 26
     /// Redis' model of the Earth is a sphere with this radius in meters.
     static let earthRadius = 6_372_797.560856
 
-    let longitude: Double
-    let latitude: Double
+    public let longitude: Double
+    public let latitude: Double
 
-    /// Parses a longitude and a latitude.
-    init(_ arguments: ArgumentList, at index: Int) throws(CommandFailure) {
-        longitude = try arguments.requiredDouble(index)
-        latitude = try arguments.requiredDouble(index + 1)
+    /// Nil beyond the grid.
+    public init?(longitude: Double, latitude: Double) {
         guard abs(longitude) <= GeoAxis.longitude.limit, abs(latitude) <= GeoAxis.latitude.limit
-        else {
-            let pair = [longitude, latitude].map { $0.fixedText(places: 6, placesMin: 6) }
-            throw CommandFailure("ERR invalid longitude,latitude pair \(pair[0]),\(pair[1])")
-        }
+        else { return nil }
+        (self.longitude, self.latitude) = (longitude, latitude)
     }
 
     /// The center of a cell. Any score yields a valid point, since `ZADD` can store any.
-    init(score: Double) {
+    public init(score: Double) {
         let bits = score.magnitude < 0x1p63 ? UInt64(truncatingIfNeeded: Int64(score)) : 0
         var (column, row) = (0, 0)
         for bit in 0..<32 {
@@ -34,7 +28,7 @@ struct GeoPoint: Sendable {
         latitude = GeoAxis.latitude.center(of: row)
     }
 
-    var score: Double { Double(cell(rows: .latitude)) }
+    public var score: Double { Double(cell(rows: .latitude)) }
 
     static func interleave(column: Int, row: Int) -> Int {
         // A point on the eastern or northern edge needs one more bit.
@@ -50,7 +44,7 @@ struct GeoPoint: Sendable {
     }
 
     /// The standard geohash, whose rows reach the poles. As in Redis, the 11th character is `0`.
-    var geohash: [UInt8] {
+    public var geohash: [UInt8] {
         let alphabet = Array("0123456789bcdefghjkmnpqrstuvwxyz".utf8)
         let bits = cell(rows: GeoAxis(limit: 90))
         return stride(from: 47, through: 2, by: -5).map { alphabet[bits >> $0 & 31] } + [
@@ -58,12 +52,8 @@ struct GeoPoint: Sendable {
         ]
     }
 
-    var reply: Reply {
-        .array([longitude, latitude].map { .decimal($0.fixedText(places: 17, placesMin: 0)) })
-    }
-
     /// Meters along the great circle, by the haversine formula.
-    func distance(to other: GeoPoint) -> Double { distance(from: latitude, to: other) }
+    public func distance(to other: GeoPoint) -> Double { distance(from: latitude, to: other) }
 
     /// Meters from this point's meridian to `other`, at the latitude of `other`.
     func eastWestDistance(to other: GeoPoint) -> Double {
@@ -106,27 +96,19 @@ struct GeoAxis: Sendable {
     }
 }
 
-/// A unit of length.
-struct GeoUnit: Sendable {
-    static let meter = GeoUnit(meters: 1)
+/// A unit of length, by its name in lower case.
+public enum GeoUnit: String, Sendable {
+    case meter = "m"
+    case kilometer = "km"
+    case foot = "ft"
+    case mile = "mi"
 
-    let meters: Double
-
-    /// A distance on the Earth in this unit, with four decimal places.
-    func reply(meters distance: Double) -> Reply {
-        let rounded = (distance / meters * 10_000).rounded(.toNearestOrEven) / 10_000
-        return .bulk(rounded.fixedText(places: 4, placesMin: 4))
-    }
-}
-
-extension GeoUnit {
-    init(_ keyword: Keyword) throws(CommandFailure) {
-        switch keyword {
-        case "m": meters = 1
-        case "km": meters = 1000
-        case "ft": meters = 0.3048
-        case "mi": meters = 1609.34
-        default: throw CommandFailure("ERR unsupported unit provided. please use M, KM, FT, MI")
+    public var meters: Double {
+        switch self {
+        case .meter: 1
+        case .kilometer: 1000
+        case .foot: 0.3048
+        case .mile: 1609.34
         }
     }
 }
