@@ -429,7 +429,7 @@ let package = Package(
                 "Essentials", "Injection", "Membership", "Objects", "PeerProtocol", "Placement",
                 "RESP", "Records", "Replication", "Sessions", "Simulator",
             ], data: ["Scenarios"]),
-        tests("QueryTests", ["Query", "RESP", "Records"]),
+        tests("QueryTests", ["Essentials", "Query", "RESP", "Records"]),
         tests(
             "SearchTests",
             ["Commands", "Injection", "Membership", "Placement", "RESP", "Simulator"]),

@@ -1,4 +1,4 @@
-// What ranking text needs from C, as safe and pure functions.
+// What queries need from C, as safe and pure functions.
 
 internal import MartletCStemmer
 
@@ -27,3 +27,43 @@ internal import MartletCStemmer
 }
 
 public func naturalLogarithm(_ value: Double) -> Double { log(value) }
+public func binaryLogarithm(_ value: Double) -> Double { log2(value) }
+public func exponential(_ value: Double) -> Double { exp(value) }
+public func power(_ base: Double, _ exponent: Double) -> Double { pow(base, exponent) }
+
+/// As `%g` with this precision, which is at most 17.
+public func generalFormat(_ value: Double, digits: Int32) -> [UInt8] {
+    var text = [CChar](repeating: 0, count: 32)
+    unsafe gcvt(value, digits, &text)
+    return text.prefix { $0 != 0 }.map(UInt8.init(bitPattern:))
+}
+
+/// A time in UTC.
+@safe public struct CalendarTime {
+    /// Since 1970.
+    public let seconds: Int
+    private var parts = unsafe tm()
+
+    /// Nil before 1970, and beyond some million years.
+    public init?(_ time: Double) {
+        guard (0..<1e15).contains(time) else { return nil }
+        seconds = Int(time)
+        var time = seconds
+        guard unsafe gmtime_r(&time, &parts) != nil else { return nil }
+    }
+
+    public var year: Int { 1900 + Int(unsafe parts.tm_year) }
+    public var dayOfMonth: Int { Int(unsafe parts.tm_mday) }
+    /// These three count from 0: January, Sunday and the first of January.
+    public var month: Int { Int(unsafe parts.tm_mon) }
+    public var dayOfWeek: Int { Int(unsafe parts.tm_wday) }
+    public var dayOfYear: Int { Int(unsafe parts.tm_yday) }
+
+    /// By `strftime`; nil if the text is empty, or longer than 1 KiB.
+    public func formatted(_ pattern: [UInt8]) -> [UInt8]? {
+        var (text, parts) = unsafe ([CChar](repeating: 0, count: 1024), parts)
+        let count = unsafe strftime(
+            &text, text.count, pattern.map(CChar.init(bitPattern:)) + [0], &parts)
+        return count == 0 ? nil : text.prefix(count).map(UInt8.init(bitPattern:))
+    }
+}

@@ -1,2 +1,4 @@
 #include <libstemmer.h>
 #include <math.h>
+#include <stdlib.h>
+#include <time.h>

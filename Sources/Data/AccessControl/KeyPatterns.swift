@@ -39,6 +39,12 @@ struct KeyPatterns: Sendable {
         patterns.contains { $0.rights.isSuperset(of: rights) && $0.glob.matchesAll }
     }
 
+    func allowsAll(withPrefix prefix: [UInt8], _ rights: Rights) -> Bool {
+        patterns.contains {
+            $0.rights.isSuperset(of: rights) && $0.glob.endsWithStar && $0.glob.grants(prefix)
+        }
+    }
+
     /// Applies `~pattern`, `%R~pattern`, `%W~pattern` or `%RW~pattern`.
     mutating func add(_ rule: [UInt8]) throws(RuleError) {
         guard !allowsAll else { throw .patternAfterAllKeys }

@@ -112,6 +112,13 @@ public struct User: Sendable {
         return CommandID.allCases.filter { other in rules.allSatisfy { $0.allows(other) } }
     }
 
+    /// Whether a selector that allows `command` can write every key with the prefix.
+    public func mayWriteAll(withPrefix prefix: [UInt8], by command: CommandID) -> Bool {
+        selectors.contains {
+            $0.commands.allows(command) && $0.keys.allowsAll(withPrefix: prefix, .write)
+        }
+    }
+
     /// Whether any of the user's key patterns allows reading the key.
     public func mayRead(_ key: [UInt8]) -> Bool {
         selectors.contains { $0.keys.readable.contains { $0.grants(key) } }

@@ -2,6 +2,7 @@ public import MartletEngineInterface
 public import MartletEssentials
 public import MartletObjects
 public import MartletPlacement
+internal import MartletQuery
 public import MartletRecords
 
 /// What queries need of their loop.
@@ -52,6 +53,8 @@ public struct QueryLimits: Sendable {
     public var cachedSizeMax = 0
     /// Limits the allowance of each step of a backfill.
     public var chunkCostMax = Int.max
+    /// The matches that one pass keeps.
+    public var passCountMax = SearchRequest.passCountMax
 
     public init() {}
 }

@@ -252,13 +252,7 @@ struct LeadResult: QueryResponse {
 
     func encode(into bytes: inout [UInt8]) {
         for count in [total, invalidCount] { bytes.appendVarint(UInt64(count)) }
-        bytes.append(list: hits) { bytes, hit in
-            bytes.appendSized(Array(hit.owner))
-            bytes.appendLittleEndian(hit.fingerprint)
-            bytes.appendLittleEndian(hit.score.bitPattern)
-            bytes.append(optional: hit.distance) { $0.appendLittleEndian(Double($1).bitPattern) }
-            bytes.append(optional: hit.sortKey) { $0.appendSized(Array($1)) }
-        }
+        bytes.append(list: hits) { $1.encode(into: &$0) }
         bytes.append(list: disputed) { $0.appendSized($1.owner) }
         statistics.encode(into: &bytes)
         unindexed.encode(into: &bytes)
@@ -266,20 +260,32 @@ struct LeadResult: QueryResponse {
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         (total, invalidCount) = try (reader.readInteger(), reader.readInteger())
-        hits = try reader.readList { reader throws(DecodingError) in
-            try Hit(
-                owner: reader.readSized()[...], fingerprint: reader.readLittleEndian(),
-                score: reader.readDouble(),
-                distance: reader.readOptional { reader throws(DecodingError) in
-                    Float(try reader.readDouble())
-                },
-                sortKey: reader.readOptional { reader throws(DecodingError) in
-                    try reader.readSized()[...]
-                })
-        }
+        hits = try reader.readList(Hit.init(from:))
         disputed = try reader.readList { reader throws(DecodingError) in try reader.readKey() }
         statistics = try TextStatistics(from: &reader)
         unindexed = try SlotSet(from: &reader)
+    }
+}
+
+extension Hit {
+    func encode(into bytes: inout [UInt8]) {
+        bytes.appendSized(Array(owner))
+        bytes.appendLittleEndian(fingerprint)
+        bytes.appendLittleEndian(score.bitPattern)
+        bytes.append(optional: distance) { $0.appendLittleEndian(Double($1).bitPattern) }
+        bytes.append(optional: sortKey) { $0.appendSized(Array($1)) }
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingError) {
+        try self.init(
+            owner: reader.readSized()[...], fingerprint: reader.readLittleEndian(),
+            score: reader.readDouble(),
+            distance: reader.readOptional { reader throws(DecodingError) in
+                Float(try reader.readDouble())
+            },
+            sortKey: reader.readOptional { reader throws(DecodingError) in
+                try reader.readSized()[...]
+            })
     }
 }
 

@@ -1,3 +1,4 @@
+internal import MartletEssentials
 internal import MartletQuery
 
 /// A key that matches a query.
@@ -20,6 +21,8 @@ struct Ranking: Sendable {
     private(set) var hits: [Hit] = []
     /// The last that was kept, once some were dropped.
     private var threshold: Hit?
+    /// The last of the previous pass.
+    private var previous: Hit?
 
     /// For the hits from which a request's page is taken. With `KNN` they are the nearest, whatever
     /// they are sorted by afterwards.
@@ -28,16 +31,21 @@ struct Ranking: Sendable {
         order = nearest == nil ? request.order : .distance
         isDescending = nearest == nil && request.isDescending
         countMax = request.page.isEmpty ? 0 : nearest ?? request.page.upperBound
+        if let bytes = request.previous {
+            var reader = ByteReader(bytes)
+            previous = try? Hit(from: &reader)
+        }
     }
 
-    private init(sorting request: SearchRequest) {
-        (order, isDescending, countMax) = (
-            request.order, request.isDescending, request.page.upperBound
-        )
+    /// For the order of the reply.
+    init(sorting request: SearchRequest) {
+        (order, isDescending, countMax) = (request.order, request.isDescending, .max)
     }
 
     mutating func add(_ hit: Hit) {
-        guard countMax > 0, threshold.map({ precedes(hit, $0) }) ?? true else { return }
+        guard countMax > 0, threshold.map({ precedes(hit, $0) }) ?? true,
+            previous.map({ precedes($0, hit) }) ?? true
+        else { return }
         hits.append(hit)
         if hits.count >= 2 * countMax + 16 { trim() }
     }
@@ -56,18 +64,16 @@ struct Ranking: Sendable {
         if threshold != nil { threshold = hits.last }
     }
 
-    /// The hits to reply with.
-    mutating func page(of request: SearchRequest) -> ArraySlice<Hit> {
+    /// The hits in the order of the reply.
+    mutating func sorted(for request: SearchRequest) -> [Hit] {
         trim()
-        guard request.vector?.count != nil else { return hits.dropFirst(request.page.lowerBound) }
-        var sorted = Ranking(sorting: request)
-        sorted.hits = hits
-        sorted.trim()
-        return sorted.hits.dropFirst(request.page.lowerBound)
+        return request.vector?.count == nil
+            ? hits : hits.sorted(by: Ranking(sorting: request).precedes)
     }
 
-    private func precedes(_ left: Hit, _ right: Hit) -> Bool {
+    func precedes(_ left: Hit, _ right: Hit) -> Bool {
         switch order {
+        case .key: break
         case .score: if left.score != right.score { return left.score > right.score }
         case .distance:
             guard left.distance != right.distance else { break }

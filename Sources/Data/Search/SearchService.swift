@@ -2,6 +2,7 @@ public import MartletCommands
 public import MartletEngineInterface
 internal import MartletEssentials
 public import MartletMembership
+internal import MartletObjects
 internal import MartletQuery
 public import MartletRESP
 
@@ -31,76 +32,155 @@ public final class SearchService: QueryService {
         -> IndexDefinition
     {
         let options = Array(arguments.dropFirst(2))
-        do {
-            let schema = try IndexSchema(options)
-            return IndexDefinition(
-                token: token, name: arguments[1], isJSON: schema.isJSON, prefixes: schema.prefixes,
-                arguments: options)
-        } catch {
-            throw CommandFailure(error)
+        let schema: IndexSchema
+        do { schema = try IndexSchema(options) } catch { throw CommandFailure(error) }
+        if let type = schema.fields.compactMap(\.sixthLevelType).first {
+            try requireLevel(for: "a \(type) field")
         }
+        return IndexDefinition(
+            token: token, name: arguments[1], isJSON: schema.isJSON, prefixes: schema.prefixes,
+            arguments: options)
     }
 
     public func search(_ call: QueryCall, done: @escaping (Reply) -> Void) {
-        run(call, call.arguments.dropFirst(2), isEstimate: false) {
-            [indexes = replica.indexes, id = call.index.id] reply in
-            indexes.noteQuery(of: id, hasFailed: reply.isError)
-            done(reply)
-        } reply: { [version = call.version] request, summary in
-            request.reply(total: summary.total, summary.results, in: version)
+        find(call, call.arguments.dropFirst(2), isEstimate: false, done: counting(call, done)) {
+            $0.consumer.reply(total: $0.total ?? 0, in: call.version)
+        }
+    }
+
+    public func aggregate(_ call: QueryCall, done: @escaping (Reply) -> Void) {
+        let done = counting(call, done)
+        do { try AggregateRuns(service: self).begin(call, on: index(of: call), done: done) } catch {
+            done(.error(error.text))
+        }
+    }
+
+    public func useCursor(_ call: QueryCall, done: @escaping (Reply) -> Void) {
+        do { try AggregateRuns(service: self).useCursor(call, done: done) } catch {
+            done(.error(error.text))
         }
     }
 
     public func describe(_ call: QueryCall, done: @escaping (Reply) -> Void) {
-        run(call, Self.countQuery[...], isEstimate: true, done: done) { request, summary in
+        find(call, Self.countQuery[...], isEstimate: true, done: done) { progress in
             let figures: [Reply] = [
-                .bulk("num_docs"), .integer(Int64(summary.total)), .bulk("hash_indexing_failures"),
-                .integer(Int64(summary.invalidCount)), .bulk("indexing"),
-                .integer(summary.indexedShare < 1 ? 1 : 0),
-                .bulk("percent_indexed"), .double(summary.indexedShare),
+                .bulk("num_docs"), .integer(Int64(progress.total ?? 0)),
+                .bulk("hash_indexing_failures"),
+                .integer(Int64(progress.invalidCount)), .bulk("indexing"),
+                .integer(progress.indexedShare < 1 ? 1 : 0),
+                .bulk("percent_indexed"), .double(progress.indexedShare),
             ]
             return .map(
                 [.bulk("index_name"), .bulk(call.index.name)]
-                    + request.schema.description(in: call.version) + figures)
+                    + progress.index.schema.description(in: call.version) + figures)
         }
     }
 
     public func serve(_ words: [[UInt8]], done: @escaping (Reply) -> Void) -> Bool {
-        guard words.first == QueryTask.command else { return false }
-        replica.serve(words, done: done)
+        if words.first == AggregateRuns.command {
+            AggregateRuns(service: self).serve(words, done: done)
+        } else if words.first == QueryTask.command {
+            replica.serve(words, done: done)
+        } else {
+            return false
+        }
         return true
     }
 
-    private func run(
-        _ call: QueryCall, _ arguments: ArraySlice<[UInt8]>, isEstimate: Bool,
-        done: @escaping (Reply) -> Void,
-        reply: @escaping (SearchRequest, ResultAssembly.Summary) -> Reply
-    ) {
-        guard let index = replica.indexes.index(call.index.id) else {
-            return done(.error("ERR no such index"))
+    private func counting(_ call: QueryCall, _ done: @escaping (Reply) -> Void) -> (Reply) -> Void {
+        { [indexes = replica.indexes, id = call.index.id] reply in
+            indexes.noteQuery(of: id, hasFailed: reply.isError)
+            done(reply)
         }
-        let query: IndexQuery
-        do { query = try IndexQuery(arguments, on: index) } catch {
+    }
+
+    private func index(of call: QueryCall) throws(CommandFailure) -> LocalIndex {
+        guard let index = replica.indexes.index(call.index.id) else {
+            throw CommandFailure("ERR no such index")
+        }
+        return index
+    }
+
+    private func find(
+        _ call: QueryCall, _ arguments: ArraySlice<[UInt8]>, isEstimate: Bool,
+        done: @escaping (Reply) -> Void, reply: @escaping (QueryProgress<SearchPage>) -> Reply
+    ) {
+        let (index, request): (LocalIndex, SearchRequest)
+        do { index = try self.index(of: call) } catch { return done(.error(error.text)) }
+        do { request = try SearchRequest(arguments, index.schema) } catch {
             return done(.error(CommandFailure(error).text))
         }
-        // Nothing expires while the cluster follows a Redis.
-        let nowMs = replica.map.topology.isFollowing ? 0 : host.now.wallMs
+        let progress = progress(
+            arguments, of: request, on: index, ranks: request.page, call,
+            SearchPage(request, sizeMax: call.replySizeMax))
+        advance(
+            progress, as: IndexQuery(request, on: index), isEstimate: isEstimate, hold: call.hold
+        ) { failure in
+            done(failure.map { .error($0.text) } ?? progress.update { reply($0) })
+        }
+    }
+
+    // MARK: Passes
+
+    func requireLevel(for feature: String) throws(CommandFailure) {
+        guard case let level = replica.map.topology.featureLevel, level < .sixth else { return }
+        throw CommandFailure("ERR " + FeatureLevel.sixth.refusal(of: feature, at: level))
+    }
+
+    func progress<Consumer>(
+        _ arguments: ArraySlice<[UInt8]>, of request: SearchRequest, on index: LocalIndex,
+        ranks: Range<Int>, _ call: QueryCall, _ consumer: Consumer
+    ) -> Locked<QueryProgress<Consumer>> {
+        let topology = replica.map.topology
+        let isSinglePass = request.vector?.count != nil || topology.featureLevel < .sixth
+        return Locked(
+            QueryProgress(
+                arguments, on: index, ranks: ranks,
+                passCountMax: isSinglePass
+                    ? SearchRequest.passCountMax : replica.indexes.limits.passCountMax,
+                // Nothing expires while the cluster follows a Redis.
+                nowMs: topology.isFollowing ? 0 : host.now.wallMs, call.consistency, consumer))
+    }
+
+    /// Makes passes until no match is left, or the consumer has enough.
+    ///
+    /// - Parameter parsed: the client's own query, if that is at hand.
+    func advance<Consumer>(
+        _ progress: Locked<QueryProgress<Consumer>>, as parsed: IndexQuery? = nil,
+        isEstimate: Bool = false, hold: @escaping (Int) -> Bool,
+        done: @escaping (CommandFailure?) -> Void
+    ) {
+        let (next, own, index, nowMs, wanted, statistics, isLater, isOver) = progress.update {
+            (
+                $0.nextArguments, $0.arguments, $0.index, $0.nowMs, $0.consistency, $0.statistics,
+                $0.total != nil, $0.isAtEnd || $0.consumer.hasEnough
+            )
+        }
+        guard !isOver else { return done(nil) }
+        do {
+            if isLater {
+                try requireLevel(for: "a LIMIT beyond \(SearchRequest.passCountMax) matches")
+            }
+        } catch { return done(error) }
+        guard let query = next == nil ? parsed : try? IndexQuery(next ?? own, on: index) else {
+            fatalError("a query that was parsed before cannot be parsed")
+        }
         var task = QueryTask(
-            indexID: index.id, nowMs: nowMs, isEstimate: isEstimate, arguments: arguments)
+            indexID: index.id, nowMs: nowMs, isEstimate: isEstimate, statistics: statistics,
+            arguments: next ?? own)
         let limitMs = UInt64(ConsistencyOverride.timeoutMsMax)
         task.timeoutMs =
             query.request.timeoutMs.map { $0 == 0 ? limitMs : min($0, limitMs) }
-            ?? UInt64(host.rules.resolve(call.consistency).timeoutMs)
-        let assembly = ResultAssembly(call, query, nowMs: nowMs, host) { result in
-            switch result {
-            case .success(let summary): done(reply(query.request, summary))
-            case .failure(let failure): done(.error(failure.text))
-            }
+            ?? UInt64(host.rules.resolve(wanted).timeoutMs)
+        let assembly = ResultAssembly(query, progress, host, hold: hold) { [self] failure in
+            guard failure == nil, !progress.update({ $0.isAtEnd }) else { return done(failure) }
+            // The shard is in the middle of delivering replies.
+            host.after(ms: 0) { [self] in advance(progress, hold: hold, done: done) }
         }
-        let run = QueryRun(task, query, call.consistency, self) { result in
+        let run = QueryRun(task, query, wanted, self) { result in
             switch result {
             case .success(let leads): assembly.begin(with: leads)
-            case .failure(let failure): done(.error(failure.text))
+            case .failure(let failure): done(failure)
             }
         }
         if runs.isEmpty { scheduleTick() }
@@ -132,8 +212,4 @@ public final class SearchService: QueryService {
         let isAvoided = avoided.contains { $0.node == node && host.now.monotonicNs < $0.untilNs }
         return Int(fitness.rawValue) + (isAvoided ? Int(Fitness.stalled.rawValue) : 0)
     }
-}
-
-extension CommandFailure {
-    fileprivate init(_ error: QueryError) { self.init("ERR " + error.message) }
 }

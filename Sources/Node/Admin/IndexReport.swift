@@ -52,10 +52,10 @@ public struct IndexReport: Sendable {
                 samples { $0.partitions.held - $0.partitions.indexed }),
             Metric(
                 "martlet_index_queries_total", .counter,
-                "FT.SEARCH commands from this node's clients.", samples(\.queries.all)),
+                "Searches and aggregations of this node's clients.", samples(\.queries.all)),
             Metric(
                 "martlet_index_query_failures_total", .counter,
-                "FT.SEARCH commands from this node's clients that failed.",
+                "Searches and aggregations of this node's clients that failed.",
                 samples(\.queries.failed)),
         ]
     }

@@ -18,6 +18,8 @@ public struct ErrorLine: Sendable, Equatable {
     private static let refusalCodes = [
         "ERR", "NOAUTH", "WRONGPASS", "NOPERM", "NOPROTO", "BUSYKEY", "EXECABORT", "WRONGTYPE",
         "INVALIDOBJ", "NOGROUP", "BUSYGROUP", "NOSCRIPT", "UNBLOCKED",
+        // Of "Index already exists".
+        "Index",
     ]
     private static let tokenPrefix = "[outcome="
 

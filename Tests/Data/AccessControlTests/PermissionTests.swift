@@ -99,7 +99,8 @@ import Testing
             dapply dbsize dcall dchanges \
             dglobal dkeys|aggregate dkeys|cancel dkeys|delete dkeys|expire dkeys|hot \
             dkeys|jobs dkeys|mapreduce dkeys|status \
-            flushall flushdb ft._list ft.create ft.dropindex ft.info ft.search \
+            flushall flushdb ft._list ft.aggregate ft.create ft.cursor|del ft.cursor|read \
+            ft.dropindex ft.info ft.search \
             function|delete function|flush function|load \
             function|restore keys pubsub|channels \
             pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub randomkey scan

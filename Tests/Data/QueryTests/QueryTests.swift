@@ -49,11 +49,29 @@ import Testing
         (#"@tags:{a\-b | car*}"#, [0, 2]), ("@sold:{true}", [1]), ("ismissing(@sold)", [0, 2]),
         ("@year:[1999 2005]", [0, 1]), ("@year:[(1999 +inf]", [1]), ("@year:[-inf 0]", [2]),
         ("-@tags:{pets}", [2]), ("quick -brown", [0]), ("brown | @year:[-4 -3]", [1, 2]),
-        ("quick (brown | ärger)", [1]),
+        ("quick (brown | ärger)", [1]), ("%quack%", [0, 1]), ("%quacks%", []), ("%%arge%%", [2]),
+        ("@title:dogs brown", [1]), ("@title:dogs bro*", []), ("-brown quick", [0]),
     ]
 
     @Test(arguments: cases) func `a query matches`(_ query: String, _ expected: [Int]) throws {
         #expect(try matches(query) == expected)
+    }
+
+    private static let firstDialect: [(String, [Int])] = [
+        ("-brown|ärger", [0]), ("-brown quick", [0, 2]), ("-brown @year:[2000 2010]", [0, 2]),
+        ("-brown -ärger", [0]), ("@title:memories|dogs", [0, 1]), ("@title:dogs|brown", [0, 1]),
+        ("@title:dogs brown", []), ("@title:dogs bro*", [1]), ("quick brown|ärger", [1, 2]),
+        ("@title:(@body:fox)", []), ("~brown ärger", [0, 1, 2]),
+    ]
+
+    @Test(arguments: firstDialect)
+    func `operators reach further in dialect 1`(_ query: String, _ expected: [Int]) throws {
+        #expect(try matches(query, "DIALECT 1") == expected)
+    }
+
+    @Test func `a parameter loses its escapes`() throws {
+        #expect(try matches("@tags:{$p}", #"PARAMS 2 p a\-b"#) == [0])
+        #expect(try matches("$p", #"PARAMS 2 p Memories\.bob"#) == [2])
     }
 
     @Test func `a vector range takes the squared distance`() throws {
@@ -119,7 +137,7 @@ import Testing
 
     private static let refusals: [(String, String)] = [
         ("dog (", "offset 5"), ("@year:[1 x]", "offset 9"), ("@nope:dog", "nope"),
-        ("%dog%", "fuzzy matching"), ("*=>[KNN 1 @v $missing]", "missing"),
+        ("%%dog%", "expected '%'"), ("*=>[KNN 1 @v $missing]", "missing"),
         (String(repeating: "(", count: 10_000), "Syntax error"),
     ]
 

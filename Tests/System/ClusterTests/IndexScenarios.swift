@@ -88,6 +88,70 @@ extension ClusterScenarios.IndexScenarios {
         #expect(stride(from: 2, to: items.count, by: 2).allSatisfy { items[$0] == items[2] })
     }
 
+    @Test func `any node goes on with a cursor, and groups cover all nodes`() throws {
+        let cluster = try Cluster(nodes: 2, ["n": "1", "shards": "2"])
+        try wait(for: "both nodes") { try run(cluster[1], "SET k v") == .ok }
+        try createIndex(cluster[0])
+        try addBooks(cluster[0])
+        try waitUntilBuilt(cluster.nodes)
+        let groups = "GROUPBY 1 @shelf REDUCE SUM 1 @year AS sum SORTBY 2 @sum DESC MAX 1"
+        let best = try run(cluster[1], "FT.AGGREGATE books * TIMEOUT 20000 " + groups)
+        #expect(best.items?.last == .array(["shelf", "s9", "sum", "50400"].map { .bulk($0) }))
+
+        var years: [Reply] = []
+        var line = "FT.AGGREGATE books * TIMEOUT 20000 LOAD 1 @year WITHCURSOR COUNT 300"
+        for turn in 0..<4 {
+            let page = try #require(try run(cluster[turn % 2], line).items)
+            years += try #require(page[0].items).dropFirst().compactMap { $0.items?.last }
+            #expect((page[1] == .integer(0)) == (turn == 3))
+            if turn < 3 { line = "FT.CURSOR READ books \(try #require(page[1].integer))" }
+        }
+        #expect(years.count == Self.count)
+        #expect((0..<Self.count).allSatisfy { years.contains(.bulk("\($0)")) })
+        #expect(try run(cluster[1], line) == .error("ERR Cursor not found"))
+    }
+
+    @Test func `a page can lie beyond what one pass ranks`() throws {
+        let node = try Server.alone()
+        #expect(try run(node, "FT.CREATE all SCHEMA n NUMERIC") == .ok)
+        let writes = (0..<10_050).map { ["HSET", "k\($0)", "n", "\($0)"] }
+        #expect(try node.connect().pipeline(writes).allSatisfy { $0 == .integer(1) })
+        let query = "FT.SEARCH all * NOCONTENT SORTBY n TIMEOUT 20000 LIMIT 10048 100000"
+        #expect(
+            try run(node, query) == .array([.integer(10_050), .bulk("k10048"), .bulk("k10049")]))
+    }
+
+    @Test func `pages are in order while their keys are written`() throws {
+        let node = try Server.alone(["shards": "2"])
+        #expect(try run(node, "FT.CREATE players SCHEMA score NUMERIC") == .ok)
+        let (reader, writer) = (try node.connect(), try node.connect())
+        let writes = (0..<200).map { "HINCRBY p\($0 % 20) score \($0 * 7 % 13)\r\n" }
+        for _ in 0..<40 {
+            try writer.send(writes.joined())
+            let page = try reader.call(
+                "FT.SEARCH", "players", "*", "SORTBY", "score", "DESC", "TIMEOUT", "20000")
+            let scores = try #require(page.items).compactMap { $0.items?.last?.text }
+                .compactMap { Int($0) }
+            #expect(scores == scores.sorted(by: >))
+            for _ in writes { #expect(try writer.receive().integer != nil) }
+        }
+    }
+
+    @Test func `dropping an index needs write access to its keys, and to no others`() throws {
+        let node = try Server.alone()
+        try createIndex(node)
+        try addBooks(node)
+        func drop(as user: String, _ keys: String) throws -> Reply {
+            #expect(try node.call("ACL", "SETUSER", user, "on", ">pw", "+@all", keys) == .ok)
+            let connection = try node.connect()
+            #expect(try connection.call("AUTH", user, "pw") == .ok)
+            return try connection.call(["FT.DROPINDEX", "books"] + (user == "app" ? ["DD"] : []))
+        }
+        #expect(try drop(as: "reader", "%R~book:*").isError("NOPERM"))
+        #expect(try drop(as: "app", "~book:*") == .ok)
+        #expect(try run(node, "EXISTS book:7") == .integer(0))
+    }
+
     @Test func `documents come back from a backup and from a dump`() throws {
         let (source, folder) = (try Server.alone(), try TemporaryFolder())
         try createIndex(source)

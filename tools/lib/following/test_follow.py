@@ -737,7 +737,7 @@ class Modules(Disguised):
             return ["index_definition", ["key_type", "HASH", "prefixes", ["book:"]],
                     "attributes", attributes]
 
-        indexes = {b"books": index("year NUMERIC"), b"old": index("a TAG"), b"map": index("at GEO")}
+        indexes = {b"books": index("year NUMERIC"), b"old": index("a TAG"), b"map": index("at GEOSHAPE")}
         self.facade.answers["FT._LIST"] = lambda _: reply(list(indexes))
         self.facade.answers["FT.INFO"] = lambda words: reply(indexes.get(words[0], []))
         self.source.run("HSET book:1 year 1999 title birds; HSET book:2 year 2020 title birds")

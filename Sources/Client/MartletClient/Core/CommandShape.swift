@@ -12,7 +12,8 @@ enum CommandShape {
         "slowlog", "time", "unwatch", "wait", "monitor", "pfselftest", "publish", "spublish",
         "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe",
         "script", "dkeys", "dchanges", "waitaof", "save", "bgsave", "sentinel", "dapply", "dfollow",
-        "ft.create", "ft.search", "ft.info", "ft._list", "ft.dropindex",
+        "ft.create", "ft.search", "ft.info", "ft._list", "ft.dropindex", "ft.aggregate",
+        "ft.cursor",
     ]
 
     private static let scripts: Set<Keyword> = [
@@ -79,7 +80,8 @@ enum CommandShape {
         "srandmember", "sscan", "zdiff", "zinter", "zmpop", "zpopmax", "zpopmin", "zrandmember",
         "zrange", "zrangebylex", "zrangebyscore", "zrevrange", "zrevrangebylex", "zscan",
         "xautoclaim", "xclaim", "xinfo", "xrange", "xread", "xreadgroup", "xrevrange",
-        "json.get", "json.resp", "json.objkeys", "json.arrpop", "ft.search",
+        "json.get", "json.resp", "json.objkeys", "json.arrpop", "ft.search", "ft.aggregate",
+        "ft.cursor",
     ]
 
     /// How many stored values the reply can hold. A collection counts as one value.

@@ -1,11 +1,22 @@
 internal import MartletObjects
-internal import MartletRESP
+public import MartletRESP
 
 /// `FT.*`, as in RediSearch. Sessions run them.
 enum SearchSpecs {
     static let all: [CommandSpec] = [
         spec("create", -5, writes: true, "O(1)", "Create an index of hashes or documents"),
         spec("search", -3, "O(N) for N candidates", "Find the keys that match a query"),
+        spec(
+            "aggregate", -3, "O(N) for N candidates", "Transform and group the matches of a query"),
+        CommandSpec(
+            "ft.cursor", arity: -2, group: .search, since: "1.1.0", flags: [], categories: [.slow],
+            summary: "A container for the cursors of aggregations",
+            subcommands: [
+                spec(
+                    "cursor|read", -4, "O(N) for N candidates",
+                    "Get the next rows of an aggregation"),
+                spec("cursor|del", 4, "O(1)", "End an aggregation"),
+            ]),
         spec("info", 2, "O(N) for N keys in the index", "Describe an index"),
         spec("_list", 1, "O(N) for N indexes", "List the indexes"),
         spec("dropindex", -2, writes: true, "O(1) without DD", "Drop an index"),
@@ -59,9 +70,23 @@ extension Operation {
     }
 }
 
+extension Reply {
+    /// For `MODULE LIST`: the modules whose commands are built in, and the versions they follow.
+    public static let modules = Reply.array(
+        [("search", 21_000), ("ReJSON", 20_800)].map { (name: String, version: Int64) in
+            .map([
+                .bulk("name"), .bulk(name), .bulk("ver"), .integer(version), .bulk("path"),
+                .bulk(""), .bulk("args"), .array([]),
+            ])
+        })
+}
+
 extension CommandID {
     public static let indexCreate = CommandID(named: "ft.create")
     public static let indexSearch = CommandID(named: "ft.search")
+    public static let indexAggregate = CommandID(named: "ft.aggregate")
+    public static let cursorRead = CommandID(named: "ft.cursor|read")
+    public static let cursorDelete = CommandID(named: "ft.cursor|del")
     public static let indexInfo = CommandID(named: "ft.info")
     public static let indexList = CommandID(named: "ft._list")
     public static let indexDrop = CommandID(named: "ft.dropindex")

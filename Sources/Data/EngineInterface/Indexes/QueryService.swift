@@ -8,6 +8,10 @@ public protocol QueryService: AnyObject {
     func definition(_ arguments: [[UInt8]], token: UInt64) throws(CommandFailure) -> IndexDefinition
     /// `FT.SEARCH`.
     func search(_ call: QueryCall, done: @escaping (Reply) -> Void)
+    /// `FT.AGGREGATE`.
+    func aggregate(_ call: QueryCall, done: @escaping (Reply) -> Void)
+    /// `FT.CURSOR`, whose arguments begin with the subcommand.
+    func useCursor(_ call: QueryCall, done: @escaping (Reply) -> Void)
     /// `FT.INFO`.
     func describe(_ call: QueryCall, done: @escaping (Reply) -> Void)
     /// Takes another node's request. Returns false if it is not about a query.
@@ -22,6 +26,8 @@ public struct QueryCall {
     public var version = RESPVersion.two
     public var consistency = ConsistencyOverride()
     public var replySizeMax = RequestLimits.replySizeMaxFloor
+    /// Random, for the ID of a cursor.
+    public var token: UInt64 = 0
     /// Adds so many bytes to the memory of all clients; false if that is then over its limit.
     public var hold: (Int) -> Bool = { _ in true }
 

@@ -1,4 +1,5 @@
 internal import MartletKernels
+internal import MartletObjects
 
 /// What a lead knows of the text in an index, for BM25.
 public struct TextStatistics: Sendable {
@@ -29,6 +30,8 @@ public final class Matcher {
 
     /// About half a second.
     private static let workMax = 256 << 20
+    /// A distance on the Earth takes as long as comparing so many bytes.
+    private static let distanceWork = 512
 
     /// The bytes that it may have compared so far.
     public private(set) var work = 0
@@ -156,6 +159,11 @@ public final class Matcher {
         }
         switch test {
         case .numbers(let range): _ = row.containsNumber(in: field) { add(range.contains($0)) }
+        case .area(let area):
+            _ = row.containsNumber(in: field) {
+                !spend(Self.distanceWork)
+                    || add(area.distance(to: GeoPoint(score: Double(ordered: $0))) != nil)
+            }
         case .phrase(let words):
             // By the number of its words that end here, less one.
             var begun = [Bool](repeating: false, count: words.count)
@@ -166,7 +174,7 @@ public final class Matcher {
                 }
                 return add(begun[words.count - 1])
             }
-        case .oneOf, .word, .pattern:
+        case .oneOf, .word, .pattern, .fuzzy:
             _ = row.containsTerm(in: field) { add(accepts(bytes[$0], test, in: field)) }
         }
         return count
@@ -174,9 +182,12 @@ public final class Matcher {
 
     func accepts(_ term: ArraySlice<UInt8>, _ test: Leaf.Test, in field: Int) -> Bool {
         switch test {
-        case .numbers, .phrase: return true
+        case .numbers, .area, .phrase: return true
         case .pattern(let pattern):
             return !term.isEmpty && spend(term.count * pattern.parts.count) && pattern.matches(term)
+        case .fuzzy(let fuzzy):
+            return !term.isEmpty && spend(term.count * fuzzy.characters.count)
+                && fuzzy.matches(term)
         case .word(let word, let stem):
             return term == word[...]
                 || term.starts(with: stem.prefix) && !fields[field].has(.noStem)

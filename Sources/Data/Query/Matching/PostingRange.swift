@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletObjects
 
 /// Consecutive postings among which are those of the keys that match a leaf.
 public struct PostingRange: Sendable {
@@ -22,24 +23,31 @@ extension SearchRequest {
             func add(exactly term: [UInt8]) {
                 ranges.append(PostingRange(prefix: keys.postings(of: field, termsFrom: term) + [0]))
             }
+            func add(within numbers: ClosedRange<UInt64>) {
+                var from = keys.postings(of: field, .number)
+                var last = from
+                from.appendBigEndian(numbers.lowerBound)
+                last.appendBigEndian(numbers.upperBound)
+                ranges.append(PostingRange(from: from, to: last.successor))
+            }
             func add(beginningWith prefix: [UInt8]) {
                 let start = keys.postings(of: field, termsFrom: prefix)
                 ranges.append(PostingRange(prefix: start, isMixed: true))
             }
             ranges.append(PostingRange(prefix: keys.postings(of: field, .uncertain)))
             switch leaves[leaf].test {
-            case .numbers(let numbers):
-                var from = keys.postings(of: field, .number)
-                var last = from
-                from.appendBigEndian(numbers.lowerBound)
-                last.appendBigEndian(numbers.upperBound)
-                ranges.append(PostingRange(from: from, to: last.successor))
+            case .numbers(let numbers): add(within: numbers)
+            case .area(let area):
+                for scores in area.scoreRanges {
+                    add(within: scores.lowerBound.ordered...scores.upperBound.ordered - 1)
+                }
             case .oneOf(let terms): terms.forEach(add(exactly:))
             case .phrase(let words): add(exactly: words.max { $0.count < $1.count } ?? [])
             case .word(let word, _) where schema.fields[field].has(.noStem): add(exactly: word)
             case .word(let word, let stem):
                 add(beginningWith: stem.prefix)
                 if !word.starts(with: stem.prefix) { add(exactly: word) }
+            case .fuzzy: return nil
             case .pattern(let pattern):
                 guard case let prefix = pattern.prefix, !prefix.isEmpty else { return nil }
                 add(beginningWith: prefix)

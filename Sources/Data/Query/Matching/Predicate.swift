@@ -1,3 +1,5 @@
+internal import MartletObjects
+
 /// The condition of a query.
 public indirect enum Predicate: Sendable {
     case everything
@@ -22,11 +24,13 @@ public struct Leaf: Sendable {
     enum Test: Sendable {
         /// See `Double.ordered`.
         case numbers(ClosedRange<UInt64>)
+        case area(GeoArea)
         /// Ascending.
         case oneOf([[UInt8]])
         /// Any form of a word, or only the word in a field with `NOSTEM`.
         case word([UInt8], Stem)
         case pattern(TermPattern)
+        case fuzzy(FuzzyTerm)
         /// Terms that follow each other.
         case phrase([[UInt8]])
     }
@@ -93,5 +97,34 @@ struct TermPattern: Sendable {
             }
         }
         return parts[place...].allSatisfy { $0 == .anyBytes }
+    }
+}
+
+/// The terms within a Levenshtein distance of one, counted in characters.
+struct FuzzyTerm: Sendable {
+    let characters: [Unicode.Scalar]
+    private let distance: Int
+
+    init(_ term: [UInt8], distance: Int) {
+        (characters, self.distance) = (
+            Array(String(decoding: term, as: UTF8.self).unicodeScalars), distance
+        )
+    }
+
+    func matches(_ term: ArraySlice<UInt8>) -> Bool {
+        let count = term.count { !UTF8.isContinuation($0) }
+        guard abs(count - characters.count) <= distance else { return false }
+        // The distances of its prefixes from what was read of the other.
+        var row = Array(0...characters.count)
+        for other in String(decoding: term, as: UTF8.self).unicodeScalars {
+            var diagonal = row[0]
+            row[0] += 1
+            for (place, own) in characters.enumerated() {
+                let best = min(
+                    row[place] + 1, row[place + 1] + 1, diagonal + (own == other ? 0 : 1))
+                (diagonal, row[place + 1]) = (row[place + 1], best)
+            }
+        }
+        return row[characters.count] <= distance
     }
 }

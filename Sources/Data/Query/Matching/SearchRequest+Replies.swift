@@ -32,7 +32,8 @@ extension SearchRequest {
                 switch output.source {
                 case .distance: distance.map(Self.text)
                 case .field(let name): contents.field(named: name)?.value
-                case .path(let path): text(at: path, of: contents, sizeMax: room)
+                case .path(let path):
+                    text(at: path, of: contents, sizeMax: room, sharers: outputs.count)
                 }
             guard let value else { continue }
             room -= value.count
@@ -56,9 +57,9 @@ extension SearchRequest {
     }
 
     /// The first match, and a string without its quotes. It stops once it has more than `sizeMax`.
-    private func text(at path: JSONPath, of contents: KeyContents, sizeMax: Int) -> [UInt8]? {
+    func text(at path: JSONPath, of contents: KeyContents, sizeMax: Int, sharers: Int) -> [UInt8]? {
         guard let document = contents.document,
-            let matches = contents.matches(of: path, sharers: outputs.count),
+            let matches = contents.matches(of: path, sharers: sharers),
             let first = matches.first
         else { return nil }
         if showsAllMatches {
@@ -104,9 +105,16 @@ extension SearchRequest {
             if showsContents { items += [.simple("extra_attributes"), .map(result.fields)] }
             return .map(items + [.simple("values"), .array([])])
         }
-        return .map([
+        return .searchResults(entries, total: .integer(Int64(total)))
+    }
+}
+
+extension Reply {
+    /// The reply to a query in RESP3.
+    static func searchResults(_ entries: [Reply], total: Reply) -> Reply {
+        .map([
             .simple("attributes"), .array([]), .simple("format"), .simple("STRING"),
-            .simple("results"), .array(entries), .simple("total_results"), .integer(Int64(total)),
+            .simple("results"), .array(entries), .simple("total_results"), total,
             .simple("warning"), .array([]),
         ])
     }

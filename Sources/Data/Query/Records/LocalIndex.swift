@@ -68,7 +68,7 @@ public final class LocalIndex: Sendable {
             return [keys.postings(of: field, .uncertain)]
         }
         var names: [[UInt8]] = []
-        if case .numeric = schema.fields[field].kind {
+        if schema.fields[field].hasNumbers {
             _ = row.containsNumber(in: field) { number in
                 names.append(keys.postings(of: field, .number))
                 names[names.count - 1].appendBigEndian(number)

@@ -12,6 +12,7 @@ internal import MartletHashing
 //       …       if it is present: its sort key and its values (varint length, bytes)
 //
 //     values of a NUMERIC field      each a u64 in the order of numbers, big endian
+//     of a GEO field                 the same for the score of each `GeoPoint`
 //     of a TAG field                 each a varint length and the tag
 //     of a TEXT field                the same for each term, with an empty one between two texts
 //     of a VECTOR field              nothing
@@ -137,5 +138,9 @@ extension Double {
     var ordered: UInt64 {
         let bits = self == 0 ? 0 : bitPattern
         return bits >> 63 == 1 ? ~bits : bits | 1 << 63
+    }
+
+    init(ordered: UInt64) {
+        self.init(bitPattern: ordered >> 63 == 1 ? ordered ^ 1 << 63 : ~ordered)
     }
 }

@@ -1,7 +1,6 @@
 internal import MartletDocuments
 internal import MartletEssentials
 internal import MartletInjection
-internal import MartletKernels
 internal import MartletObjects
 public import MartletRecords
 
@@ -91,9 +90,12 @@ private struct FieldValue {
                 return false
             }
             add(number)
+        case .geo:
+            guard let point = GeoPoint(text: text) else { return false }
+            add(point.score)
         case .vector(let format):
             flags.insert(.present)
-            return text.count == format.size && isFinite(text.span)
+            return format.floats(in: text) != nil
         case .tag(let separator):
             noteFirst(text)
             let parts = separator.map {
@@ -128,7 +130,8 @@ private struct FieldValue {
     private mutating func add(_ value: Range<Int>, of document: JSONText) -> Bool {
         switch (document.kind(of: value), field.kind) {
         case (.null, _): return true
-        case (.string, .tag), (.string, .text): return add(document.unescaped(value.inner))
+        case (.string, .tag), (.string, .text), (.string, .geo):
+            return add(document.unescaped(value.inner))
         case (.boolean, .tag): return add(document[value])
         case (.number, .numeric):
             add(document.number(value)?.value ?? 0)
@@ -155,6 +158,17 @@ private struct FieldValue {
         let keepsCase =
             !field.has(.sortable) || field.has(.unnormalized) || field.has(.caseSensitive)
         sortKey = keepsCase ? Array(start) : Tokenizer.lowercased(start)
+    }
+}
+
+extension GeoPoint {
+    /// Parses "longitude,latitude". A space may stand for the comma.
+    init?(text: [UInt8]) {
+        let parts = text.split(maxSplits: 1) { ", ".utf8.contains($0) }
+        let numbers = parts.compactMap { Double(text: Array($0.trimmed)) }
+        guard numbers.count == 2, let point = GeoPoint(longitude: numbers[0], latitude: numbers[1])
+        else { return nil }
+        self = point
     }
 }
 
@@ -203,12 +217,15 @@ extension JSONText {
 extension KeyContents {
     /// The vectors of a field that is present in their row, one after the other.
     func vectors(of field: IndexField) -> [UInt8] {
-        guard let path = field.path else { return self.field(named: field.identifier)?.value ?? [] }
-        guard let document, let format = field.vectorFormat else { return [] }
+        guard let format = field.vectorFormat else { return [] }
+        guard let path = field.path else {
+            return self.field(named: field.identifier).flatMap { format.floats(in: $0.value) } ?? []
+        }
+        guard let document else { return [] }
         var bytes: [UInt8] = []
-        bytes.reserveCapacity(format.size)
+        bytes.reserveCapacity(4 * format.dimensions)
         document.forEachVector(in: matches(of: path) ?? [], format) {
-            bytes.appendLittleEndian((document.float($0) ?? 0).bitPattern)
+            bytes.appendLittleEndian(format.element.rounded(document.float($0) ?? 0).bitPattern)
         }
         return bytes
     }

@@ -8,6 +8,8 @@ public struct IndexField: Sendable {
         /// Without a separator, a value is one tag.
         case tag(separator: UInt8?)
         case numeric
+        case geo
+
         case text(weight: Double)
         case vector(VectorFormat)
     }
@@ -41,10 +43,25 @@ public struct IndexField: Sendable {
 
     var vectorFormat: VectorFormat? { if case .vector(let format) = kind { format } else { nil } }
 
+    /// Whether its row and postings have numbers in place of terms.
+    var hasNumbers: Bool {
+        switch kind {
+        case .numeric, .geo: true
+        case .tag, .text, .vector: false
+        }
+    }
+
+    /// The type that nodes below feature level 6 do not know, if it has one.
+    public var sixthLevelType: String? {
+        if case .geo = kind { return typeName }
+        return vectorFormat.flatMap { $0.element == .float32 ? nil : $0.element.rawValue }
+    }
+
     public var typeName: String {
         switch kind {
         case .tag: "TAG"
         case .numeric: "NUMERIC"
+        case .geo: "GEO"
         case .text: "TEXT"
         case .vector: "VECTOR"
         }
@@ -61,8 +78,9 @@ public struct IndexField: Sendable {
         case "numeric": kind = .numeric
         case "text": kind = .text(weight: 1)
         case "vector": kind = .vector(try VectorFormat(from: &reader))
-        case "geo", "geoshape": throw .unsupported("the field type \(reader.name)")
-        default: throw QueryError("field '\(name.shown)' needs TAG, NUMERIC, TEXT or VECTOR")
+        case "geo": kind = .geo
+        case "geoshape": throw .unsupported("the field type \(reader.name)")
+        default: throw QueryError("field '\(name.shown)' needs TAG, NUMERIC, GEO, TEXT or VECTOR")
         }
         while try readOption(&reader) {}
     }
@@ -70,7 +88,7 @@ public struct IndexField: Sendable {
     /// Returns false if the next field begins.
     private mutating func readOption(_ reader: inout ArgumentReader) throws(QueryError) -> Bool {
         // A field may be called `weight`, and the one after a flag may be called `text`.
-        let isName = ["as", "tag", "numeric", "text", "vector"].contains(reader.peek(1))
+        let isName = ["as", "tag", "numeric", "geo", "text", "vector"].contains(reader.peek(1))
         if let flag = Flag.allCases.first(where: {
             reader.skip(Keyword(stringLiteral: $0.rawValue))
         }) {
@@ -98,7 +116,7 @@ public struct IndexField: Sendable {
         switch kind {
         case .tag(let separator):
             items += [.bulk("SEPARATOR"), .bulk(separator.map { [$0] } ?? [])]
-        case .numeric: break
+        case .numeric, .geo: break
         case .text(let weight): items += [.bulk("WEIGHT"), .double(weight)]
         case .vector(let format): items += format.description
         }

@@ -1,4 +1,5 @@
 internal import MartletEssentials
+internal import MartletKernels
 internal import MartletRESP
 
 /// The options of a `VECTOR` field. Search is exact, so those of an algorithm are only reported.
@@ -9,15 +10,61 @@ public struct VectorFormat: Sendable {
         case innerProduct = "IP"
     }
 
+    /// How clients write a dimension. An index stores and compares all as `float32`.
+    enum Element: String {
+        case float16 = "FLOAT16"
+        case bfloat16 = "BFLOAT16"
+        case float32 = "FLOAT32"
+        case float64 = "FLOAT64"
+
+        var size: Int { self == .float64 ? 8 : self == .float32 ? 4 : 2 }
+
+        func float(bits: UInt64) -> Float {
+            switch self {
+            case .float16: Float(Float16(bitPattern: UInt16(bits)))
+            case .bfloat16: Float(bitPattern: UInt32(bits) << 16)
+            case .float32: Float(bitPattern: UInt32(bits))
+            case .float64: Float(Double(bitPattern: bits))
+            }
+        }
+
+        /// The nearest that the type has, or its largest.
+        func rounded(_ value: Float) -> Float {
+            switch self {
+            case .float32, .float64: return value
+            case .float16: return Float(Float16(min(max(value, -65_504), 65_504)))
+            case .bfloat16:
+                let bits = value.bitPattern
+                let nearest = float(bits: UInt64((bits + 0x7FFF + (bits >> 16 & 1)) >> 16))
+                return nearest.isFinite ? nearest : float(bits: UInt64(bits >> 16))
+            }
+        }
+    }
+
     static let dimensionsMax = 4096
 
     private(set) var dimensions = 0
     private(set) var metric = Metric.cosine
+    private(set) var element = Element.float32
     private let algorithm: String
     private var tuning: [(name: String, value: Reply)] = []
 
-    /// The bytes of one vector.
-    var size: Int { 4 * dimensions }
+    /// The bytes of one vector, as clients write it.
+    var size: Int { element.size * dimensions }
+
+    /// A client's vector as an index has it. Nil if it has another size, or is not finite.
+    func floats(in bytes: [UInt8]) -> [UInt8]? {
+        guard bytes.count == size else { return nil }
+        var floats = element == .float32 ? bytes : []
+        for start in stride(from: floats.count, to: size, by: element.size) {
+            let bits = bytes[start..<start + element.size].reversed().reduce(UInt64(0)) {
+                $0 << 8 | UInt64($1)
+            }
+            floats.appendLittleEndian(element.float(bits: bits).bitPattern)
+        }
+        let isValid = isFinite(floats.span)
+        return isValid ? floats : nil
+    }
 
     init(from reader: inout ArgumentReader) throws(QueryError) {
         let kind = reader.option()
@@ -40,8 +87,11 @@ public struct VectorFormat: Sendable {
         let name = options.name == "M" ? "M" : options.name.lowercased()
         switch keyword {
         case "type":
-            let type = try options.value()
-            if Keyword(type) != "float32" { throw .unsupported("the vector type \(type.shown)") }
+            let type = try options.value().shown
+            guard let given = Element(rawValue: type.uppercased()) else {
+                throw .unsupported("the vector type \(type)")
+            }
+            element = given
         case "dim": dimensions = try options.integer(in: 1...Self.dimensionsMax)
         case "distance_metric":
             guard let given = Metric(rawValue: try options.value().shown.uppercased()) else {
@@ -59,7 +109,7 @@ public struct VectorFormat: Sendable {
     /// Names and values, for `FT.INFO`.
     var description: [Reply] {
         [
-            .bulk("algorithm"), .bulk(algorithm), .bulk("data_type"), .bulk("FLOAT32"),
+            .bulk("algorithm"), .bulk(algorithm), .bulk("data_type"), .bulk(element.rawValue),
             .bulk("dim"),
             .integer(Int64(dimensions)), .bulk("distance_metric"), .bulk(metric.rawValue),
         ] + tuning.flatMap { [.bulk($0.name), $0.value] }

@@ -1,8 +1,8 @@
 internal import MartletEssentials
-internal import MartletKernels
+internal import MartletObjects
 internal import MartletRESP
 
-/// Clauses that name their fields: tags, numbers and vectors.
+/// Clauses that name their fields: tags, numbers, places and vectors.
 extension QueryParser {
     /// Reads the name after an `@`.
     mutating func readField() throws(QueryError) -> Int {
@@ -13,7 +13,8 @@ extension QueryParser {
         return field
     }
 
-    mutating func readFieldClause() throws(QueryError) -> Predicate? {
+    /// - Parameter outer: the text fields that enclosing clauses allow.
+    mutating func readFieldClause(within outer: [Int]) throws(QueryError) -> Predicate? {
         var fields: [Int] = []
         repeat { fields.append(try readField()) } while scanner.skip("|")
         let field = schema.fields[fields[0]]
@@ -24,7 +25,7 @@ extension QueryParser {
         guard !fields.allSatisfy({ schema.fields[$0].isText }) else {
             scanner.skipSpace()
             if isAt("{") || isAt("[") { throw failure("'\(field.name.shown)' is a TEXT field") }
-            return try readOperand(in: Set(fields).sorted())
+            return try readExpression(after: .scope, in: outer.filter(fields.contains))
         }
         guard fields.count == 1 else { throw failure("only TEXT fields can be joined with '|'") }
         let isNegated = skip("-")
@@ -37,6 +38,7 @@ extension QueryParser {
             switch field.kind {
             case .tag: try readTags(of: fields[0])
             case .vector: try readVectorRange(of: fields[0])
+            case .geo: try readCircle(of: fields[0])
             case .numeric, .text: try readRange(of: fields[0])
             }
         return isNegated ? .not(clause) : clause
@@ -72,7 +74,7 @@ extension QueryParser {
     }
 
     private mutating func readTag() throws(QueryError) -> [UInt8] {
-        if let value = try readParameter() { return value }
+        if let value = try readTextParameter() { return value }
         var rest: ArraySlice<UInt8>
         if isAtQuote {
             rest = try readQuoted()[...]
@@ -144,6 +146,24 @@ extension QueryParser {
         return Array(value)
     }
 
+    // MARK: Places
+
+    /// `[longitude latitude radius unit]`.
+    private mutating func readCircle(of field: Int) throws(QueryError) -> Predicate {
+        let (longitude, latitude, radius) = (try readNumber(), try readNumber(), try readNumber())
+        scanner.skipSpace()
+        guard let unit = GeoUnit(rawValue: try readValue().shown.lowercased()) else {
+            throw QueryError("Invalid GeoFilter unit")
+        }
+        guard let center = GeoPoint(longitude: longitude, latitude: latitude) else {
+            throw QueryError("Invalid GeoFilter lat/lon")
+        }
+        guard radius > 0 else { throw QueryError("Invalid GeoFilter radius") }
+        try require("]")
+        let area = GeoArea(center: center, shape: .circle(radius: radius * unit.meters))
+        return try add(.area(area), in: [field])
+    }
+
     // MARK: Vectors
 
     /// `[KNN count @field $vector [AS name]]`, after the filter.
@@ -151,8 +171,8 @@ extension QueryParser {
         try require("[")
         guard readKeyword() == "knn" else { throw failure("expected KNN") }
         guard let count = Int64(decimal: try readValue()),
-            0...Int64(SearchRequest.resultsMax) ~= count
-        else { throw failure("KNN takes a count from 0 to \(SearchRequest.resultsMax)") }
+            0...Int64(SearchRequest.passCountMax) ~= count
+        else { throw failure("KNN takes a count from 0 to \(SearchRequest.passCountMax)") }
         try require("@")
         let field = try readField()
         try readVector(of: field)
@@ -186,8 +206,10 @@ extension QueryParser {
                 "the query vector has \(bytes.count) bytes, but the field needs \(format.size)"
             )
         }
-        guard isFinite(bytes.span) else { throw QueryError("the query vector is not finite") }
-        vector = VectorClause(field: field, bytes, format.metric)
+        guard let floats = format.floats(in: bytes) else {
+            throw QueryError("the query vector is not finite")
+        }
+        vector = VectorClause(field: field, floats, format.metric)
     }
 
     /// `yield_distance_as` is too long for a keyword.

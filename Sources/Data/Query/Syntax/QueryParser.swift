@@ -121,6 +121,19 @@ struct QueryParser {
         return value
     }
 
+    /// The same for a word or a tag, which loses the backslashes before its punctuation and spaces.
+    mutating func readTextParameter() throws(QueryError) -> [UInt8]? {
+        guard var rest = try readParameter()?[...] else { return nil }
+        var text: [UInt8] = []
+        while let byte = rest.popFirst() {
+            let escapes =
+                byte == UInt8(ascii: "\\")
+                && rest.first.map { !Tokenizer.isInWord($0) || $0 == UInt8(ascii: "_") } == true
+            text.append(escapes ? rest.removeFirst() : byte)
+        }
+        return text
+    }
+
     private mutating func parameter(named name: [UInt8]) throws(QueryError) -> [UInt8]? {
         let value = options.parameters[name]
         substitutedSize += value?.count ?? 0
@@ -132,28 +145,66 @@ struct QueryParser {
 
     // MARK: Operators
 
-    /// Dialect 1 binds `|` more tightly than juxtaposition, and later ones less.
-    mutating func readExpression(in fields: [Int]) throws(QueryError) -> Predicate? {
-        try readList(ofAlternatives: options.dialect > 1, isOuter: true, in: fields)
-    }
-
-    private mutating func readList(ofAlternatives: Bool, isOuter: Bool, in fields: [Int])
-        throws(QueryError) -> Predicate?
+    /// Reads for as long as the next token binds more tightly than `rule`; with nil, up to the end
+    /// of the group.
+    mutating func readExpression(after rule: Binding? = nil, in fields: [Int]) throws(QueryError)
+        -> Predicate?
     {
-        var parts: [Predicate] = []
-        repeat {
-            let part =
-                try isOuter
-                ? readList(ofAlternatives: !ofAlternatives, isOuter: false, in: fields)
-                : readOperand(in: fields)
-            if let part { parts.append(part) }
-            skipSeparators()
-        } while ofAlternatives
-            ? skip("|") : scanner.next != nil && !isAt(")") && !isAt("|") && !isAt("=>")
-        return parts.count > 1 ? (ofAlternatives ? .any(parts) : .all(parts)) : parts.first
+        let floor = rule?.strength(inDialect: options.dialect) ?? 0
+        var (parts, areAlternatives) = (try readOperand(in: fields).map { [$0] } ?? [], false)
+        var joined: Predicate? {
+            parts.count > 1 ? (areAlternatives ? .any(parts) : .all(parts)) : parts.first
+        }
+        while let token = peekBinding(), token.strength(inDialect: options.dialect) > floor {
+            let isAlternative = skip("|")
+            if isAlternative != areAlternatives {
+                (parts, areAlternatives) = (joined.map { [$0] } ?? [], isAlternative)
+            }
+            if let part = try readExpression(
+                after: isAlternative ? .alternative : .conjunction, in: fields)
+            {
+                parts.append(part)
+            }
+        }
+        return joined
     }
 
-    mutating func readOperand(in fields: [Int]) throws(QueryError) -> Predicate? {
+    /// Of the next token; nil at the end of a group.
+    private mutating func peekBinding() -> Binding? {
+        skipSeparators()
+        guard scanner.next != nil, !isAt(")"), !isAt("=>") else { return nil }
+        let start = scanner.offset
+        defer { scanner.offset = start }
+        if isAt("|") { return .alternative }
+        if isAt("@") || isAt("ismissing(") { return .field }
+        if isAt("(") { return .group }
+        if isAt("~") { return .option }
+        if isAtQuote { return .quote }
+        if readNumeral() != nil { return isAt("*") ? .pattern : .number }
+        if isAt("-") { return .negation }
+        guard isAtWord, !isAt("w'") else { return .pattern }
+        let word = Tokenizer.lowercased(readWord()[...])
+        return isAt("*") ? .pattern : schema.tokenizer.isStopWord(word) ? .stopWord : .word
+    }
+
+    /// A number is one token with its sign, fraction and exponent, unless a longer word begins.
+    private mutating func readNumeral() -> [UInt8]? {
+        let start = scanner.offset
+        _ = readWord()
+        let wordEnd = exchange(&scanner.offset, with: start)
+        _ = scanner.skip("-")
+        var end = scanner.skipDigits() ? scanner.offset : start
+        for marks in [["."], ["e-", "E-", "e", "E"]] where end > start {
+            if marks.contains(where: { scanner.skip(word: $0) }), scanner.skipDigits() {
+                end = scanner.offset
+            }
+            scanner.offset = end
+        }
+        scanner.offset = end >= wordEnd ? end : start
+        return scanner.offset > start ? Array(scanner.bytes[start..<end]) : nil
+    }
+
+    private mutating func readOperand(in fields: [Int]) throws(QueryError) -> Predicate? {
         depth += 1
         defer { depth -= 1 }
         guard depth <= Self.depthMax else {
@@ -161,17 +212,19 @@ struct QueryParser {
         }
         skipSeparators()
         let firstLeaf = leaves.count
-        if skip("-") {
+        if peekBinding() == .negation, skip("-") {
             defer { weigh(from: firstLeaf, by: 0) }
-            return try readOperand(in: fields).map(Predicate.not)
+            return try readExpression(after: .negation, in: fields).map(Predicate.not)
         }
-        if skip("~") { return try readOperand(in: fields).map(Predicate.optional) }
+        if skip("~") {
+            return try readExpression(after: .option, in: fields).map(Predicate.optional)
+        }
         let predicate: Predicate?
         if skip("(") {
             predicate = try readExpression(in: fields)
             try require(")")
         } else if skip("@") {
-            predicate = try readFieldClause()
+            predicate = try readFieldClause(within: fields)
         } else if skip("ismissing(") {
             try require("@")
             predicate = .not(.hasField(try readField()))
@@ -198,24 +251,39 @@ struct QueryParser {
 
     // MARK: Text
 
-    /// In dialect 1, consecutive words are one operand.
+    /// In dialect 1, consecutive words are one operand. Only the first two can be numbers.
     private mutating func readText(in fields: [Int]) throws(QueryError) -> Predicate? {
-        var parts: [Predicate] = []
+        var (parts, count) = ([Predicate](), 0)
+        let isList = options.dialect == 1 && [.word, .number].contains(peekBinding())
         repeat {
             if let part = try readTerm(in: fields) { parts.append(part) }
-            skipSeparators()
-        } while options.dialect == 1 && isAtWord
+            count += 1
+        } while isList && (peekBinding() == .word || count == 1 && peekBinding() == .number)
         return parts.count > 1 ? .all(parts) : parts.first
     }
 
+    /// `%word%`, with a sign on each side for each edit.
+    private mutating func readFuzzy(in fields: [Int]) throws(QueryError) -> Predicate {
+        var distance = 0
+        while distance < 3, skip("%") { distance += 1 }
+        let word = Tokenizer.lowercased((try readTextParameter() ?? readWord())[...])
+        guard (1...Self.patternSizeMax).contains(word.count) else {
+            throw failure("expected a term of at most \(Self.patternSizeMax) bytes")
+        }
+        for _ in 0..<distance { try require("%") }
+        return try add(.fuzzy(FuzzyTerm(word, distance: distance)), in: fields)
+    }
+
     private mutating func readTerm(in fields: [Int]) throws(QueryError) -> Predicate? {
-        if isAt("%") { throw .unsupported("fuzzy matching (%term%)") }
+        if isAt("%") { return try readFuzzy(in: fields) }
         if let parts = try readWildcards(lowercased: true) { return try add(parts, in: fields) }
         if isAtQuote { return try addPhrase(readQuoted(), in: fields) }
         let isSuffix = scanner.skip("*")
         if isSuffix, !isAtWord, !isAt("$") { return .everything }
-        guard isAtWord || isAt("$") else { throw failure("expected a term") }
-        let word = Tokenizer.lowercased((try readParameter() ?? readWord())[...])
+        let numeral = readNumeral()
+        guard numeral != nil || isAtWord || isAt("$") else { throw failure("expected a term") }
+        let word = Tokenizer.lowercased(
+            ((numeral == nil ? try readTextParameter() : numeral) ?? readWord())[...])
         let isPrefix = scanner.skip("*")
         guard !isPrefix, !isSuffix else {
             return try add(

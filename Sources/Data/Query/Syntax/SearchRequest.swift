@@ -11,6 +11,8 @@ public struct SearchRequest: Sendable {
         case distance
         /// Keys that lack the field come last.
         case field(Int)
+        /// An order that no write changes.
+        case key
     }
 
     /// An item of `RETURN`.
@@ -26,7 +28,13 @@ public struct SearchRequest: Sendable {
     }
 
     /// Of the offset and the limit together, as in Redis.
-    public static let resultsMax = 10_000
+    public static let resultsMax = 1_000_000
+    /// The matches that one pass over an index keeps. A query that needs more makes several.
+    public static let passCountMax = 10_000
+    /// Options that only nodes send, from feature level 6 on.
+    public static let (byKeyOption, afterOption) = (
+        Array("martlet.bykey".utf8), Array("martlet.after".utf8)
+    )
 
     public let schema: IndexSchema
     public private(set) var predicate = Predicate.nothing
@@ -38,6 +46,8 @@ public struct SearchRequest: Sendable {
     public private(set) var isDescending = false
     /// The ranks to reply with.
     public private(set) var page = 0..<10
+    /// The last match of the previous pass, as its coordinator has encoded it.
+    public private(set) var previous: [UInt8]?
     public private(set) var timeoutMs: UInt64?
     public private(set) var showsScores = false
     public private(set) var showsContents = true
@@ -53,14 +63,19 @@ public struct SearchRequest: Sendable {
     private struct Pending {
         var options = QueryParser.Options()
         var sortName: [UInt8]?
+        var isInternal = false
         var returned: ArraySlice<[UInt8]>?
         var filters: [(field: Int, low: QueryParser.Bound, high: QueryParser.Bound)] = []
     }
 
-    /// - Parameter arguments: the query and its options.
-    public init(_ arguments: ArraySlice<[UInt8]>, _ schema: IndexSchema) throws(QueryError) {
+    /// - Parameters:
+    ///   - arguments: the query and its options.
+    ///   - isInternal: whether they are from a node.
+    public init(_ arguments: ArraySlice<[UInt8]>, _ schema: IndexSchema, isInternal: Bool = false)
+        throws(QueryError)
+    {
         self.schema = schema
-        var (reader, pending) = (ArgumentReader(arguments), Pending())
+        var (reader, pending) = (ArgumentReader(arguments), Pending(isInternal: isInternal))
         let text = try reader.value()
         while !reader.isAtEnd { try readOption(&reader, &pending) }
         var parser = QueryParser(text, schema, pending.options)
@@ -83,6 +98,8 @@ public struct SearchRequest: Sendable {
         switch reader.option() {
         case "nocontent": showsContents = false
         case "withscores": showsScores = true
+        case "martlet.bykey" where pending.isInternal: order = .key
+        case "martlet.after" where pending.isInternal: previous = try reader.value()
         case "verbatim": pending.options.stems = false
         case "nostopwords": pending.options.skipsStopWords = false
         // The total is always exact.
@@ -144,7 +161,7 @@ public struct SearchRequest: Sendable {
     }
 
     private mutating func resolveOrder(_ name: [UInt8]?) throws(QueryError) {
-        guard let name else { return order = vector?.count == nil ? .score : .distance }
+        guard let name else { return order = vector?.count == nil ? order : .distance }
         guard name != vector?.distanceName else { return order = .distance }
         guard
             let field = schema.index(ofField: name)

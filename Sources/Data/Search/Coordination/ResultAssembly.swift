@@ -1,79 +1,98 @@
 internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletQuery
 internal import MartletRESP
 internal import MartletRecords
 
-/// Makes a query's reply from the results of its leads, at the client's node.
+/// Reads are sent in batches, which grow while their replies stay below this size.
+private let (batchCounts, batchSize) = (16...256, 4 << 20)
+/// Smaller replies are evaluated on the loop.
+private let loopSizeMax = 128 << 10
+
+/// Turns the results of one pass's leads into matches for a consumer, at the client's node.
 ///
 /// It reads the disputed keys at their quorum, which also repairs them, and evaluates the query on
-/// those. Then it reads the keys of the page, and drops any that have stopped matching.
-final class ResultAssembly {
-    /// What the reply is made of.
-    struct Summary: Sendable {
-        var total = 0
-        var invalidCount = 0
-        var results: [SearchRequest.Result] = []
-        /// The share of the ring that every replica has read from its index.
-        var indexedShare = 1.0
-        fileprivate var ranking: Ranking
-        fileprivate var size = 0
-        fileprivate var isExhausted = false
-    }
+/// those. Then it reads the wanted keys, and drops any that have stopped matching.
+final class ResultAssembly<Consumer: MatchConsumer> {
+    /// Workers take turns with the loop at it.
+    typealias Progress = Locked<QueryProgress<Consumer>>
 
     /// A key to read, and what evaluating it needs.
-    fileprivate struct Item: Sendable {
+    private struct Item: Sendable {
         let key: ObjectKey
         let statistics: TextStatistics
         /// Nil for a disputed key.
         var hit: Hit?
     }
 
-    /// Reads are sent in batches, which grow while their replies stay below this size.
-    private static let (batchCounts, batchSize) = (16...256, 4 << 20)
-    /// Smaller replies are evaluated on the loop.
-    private static let loopSizeMax = 128 << 10
-
     private let host: any QueryHost
-    private let call: QueryCall
     private let query: IndexQuery
-    private let nowMs: UInt64
-    private var summary: Summary
-    private var batchCount = ResultAssembly.batchCounts.lowerBound
-    /// What `call.hold` has been given.
+    private let progress: Progress
+    private let ranking: Locked<Ranking>
+    private let isFirstPass: Bool
+    private let hold: (Int) -> Bool
+    private let done: (CommandFailure?) -> Void
+    private var batchCount = batchCounts.lowerBound
+    /// What `hold` has been given.
     private var heldSize = 0
-    private let done: (Result<Summary, CommandFailure>) -> Void
 
+    /// - Parameter hold: see `QueryCall.hold`.
     init(
-        _ call: QueryCall, _ query: IndexQuery, nowMs: UInt64, _ host: any QueryHost,
-        done: @escaping (Result<Summary, CommandFailure>) -> Void
+        _ query: IndexQuery, _ progress: Progress, _ host: any QueryHost,
+        hold: @escaping (Int) -> Bool, done: @escaping (CommandFailure?) -> Void
     ) {
-        (self.call, self.query, self.nowMs, self.host) = (call, query, nowMs, host)
-        (summary, self.done) = (Summary(ranking: Ranking(selecting: query.request)), done)
+        (self.query, self.progress, self.host, self.hold, self.done) = (
+            query, progress, host, hold, done
+        )
+        (ranking, isFirstPass) = (
+            Locked(Ranking(selecting: query.request)), progress.update { $0.total == nil }
+        )
     }
 
     func begin(with leads: [LeadResult]) {
         var disputed: [Item] = []
         for lead in leads {
-            summary.total += lead.total
-            summary.invalidCount += lead.invalidCount
-            summary.indexedShare -= Double(lead.unindexed.count) / Double(SlotSet.slotCount)
-            for hit in lead.hits { summary.ranking.add(hit) }
+            ranking.update { for hit in lead.hits { $0.add(hit) } }
             disputed += lead.disputed.map { Item(key: $0, statistics: lead.statistics) }
+            guard isFirstPass else { continue }
+            progress.update {
+                $0.total = ($0.total ?? 0) + lead.total
+                $0.invalidCount += lead.invalidCount
+                $0.indexedShare -= Double(lead.unindexed.count) / Double(SlotSet.slotCount)
+                $0.statistics = query.request.isScored ? lead.statistics : nil
+            }
         }
         read(disputed[...], query.request.schema.sources) { [self] in
-            summary.total = min(summary.total, query.request.vector?.count ?? .max)
-            let page = summary.ranking.page(of: query.request).map {
-                Item(key: ObjectKey(owner: $0.owner), statistics: leads[0].statistics, hit: $0)
-            }
-            read(page[...], query.request.sources) { [self] in finish(.success(summary)) }
+            readMatches(leads[0].statistics)
         }
     }
 
-    private func finish(_ result: Result<Summary, CommandFailure>) {
-        if heldSize > 0 { _ = call.hold(-heldSize) }
-        done(result)
+    private func readMatches(_ statistics: TextStatistics) {
+        let request = query.request
+        let hits = ranking.update { $0.sorted(for: request) }
+        let (wanted, sources, isLast) = progress.update {
+            $0.total = $0.total.map { min($0, request.vector?.count ?? .max) }
+            let ranks = $0.ranks.clamped(to: hits.indices)
+            let isLast =
+                request.vector?.count != nil || hits.count < request.page.upperBound
+                || hits.count >= $0.ranks.upperBound || $0.ranks.isEmpty
+            $0.advance(past: hits[..<ranks.lowerBound])
+            return (hits[ranks], $0.consumer.sources, isLast)
+        }
+        let items = wanted.map {
+            Item(key: ObjectKey(owner: $0.owner), statistics: statistics, hit: $0)
+        }
+        read(items[...], sources) { [self] in
+            progress.update { $0.isAtEnd = isLast }
+            finish(nil)
+        }
+    }
+
+    private func finish(_ failure: CommandFailure?) {
+        if heldSize > 0 { _ = hold(-heldSize) }
+        done(failure)
     }
 
     // MARK: Reading keys
@@ -81,7 +100,10 @@ final class ResultAssembly {
     private func read(
         _ items: ArraySlice<Item>, _ sources: [[UInt8]]?, then next: @escaping () -> Void
     ) {
-        guard !items.isEmpty else { return next() }
+        guard let first = items.first else { return next() }
+        let (hasEnough, wanted) = progress.update { ($0.consumer.hasEnough, $0.consistency) }
+        // No later pass can go on among the nearest vectors.
+        if hasEnough, first.hit != nil, query.request.vector?.count == nil { return finish(nil) }
         let (batch, rules) = (Array(items.prefix(batchCount)), host.rules)
         let operation = Operation.fields(sources, ofDocument: query.request.schema.isJSON)
         var (replies, leftCount) = (batch.map { _ in Reply.null }, batch.count)
@@ -90,104 +112,98 @@ final class ResultAssembly {
             guard leftCount == 0 else { return }
             take(replies, to: batch) { [self] in
                 let rest = items.dropFirst(batch.count)
-                guard !rest.isEmpty || batch[0].hit == nil else { return next() }
+                guard !rest.isEmpty || first.hit == nil else { return next() }
                 // The shard is in the middle of delivering replies.
                 host.after(ms: 0) { [self] in read(rest, sources, then: next) }
             }
         }
         for place in batch.indices {
             let key = batch[place].key
-            host.run(operation, on: key, rules.resolve(call.consistency, for: key.bytes)) {
-                note(place, $0)
-            }
+            host.run(operation, on: key, rules.resolve(wanted, for: key.bytes)) { note(place, $0) }
         }
     }
 
     private func take(_ replies: [Reply], to batch: [Item], then next: @escaping () -> Void) {
         if case .error(let text) = replies.first(where: \.isError) {
-            return finish(.failure(CommandFailure(text)))
+            return finish(CommandFailure(text))
         }
         let size = Reply.array(replies).extent.bytes
-        let fitting = batch.count * Self.batchSize / max(size, 1)
-        batchCount = max(1, min(fitting, 4 * batchCount, Self.batchCounts.upperBound))
-        let sizeMax = call.replySizeMax
-        host.compute(isHeavy: size > Self.loopSizeMax) { [summary, query, nowMs] in
-            var summary = summary
-            let matcher = Matcher(query.request, nowMs: nowMs)
-            for (item, reply) in zip(batch, replies) {
-                summary.add(
-                    item, KeyContents(reply, isJSON: query.request.schema.isJSON), matcher,
-                    sizeMax: sizeMax)
+        let fitting = batch.count * batchSize / max(size, 1)
+        batchCount = max(1, min(fitting, 4 * batchCount, batchCounts.upperBound))
+        // An aggregation's expressions can be long.
+        let isHeavy = size > loopSizeMax || Consumer.self == AggregatePage.self
+        host.compute(isHeavy: isHeavy) { [query, progress, ranking, isFirstPass] in
+            progress.update { progress in
+                ranking.update { ranking in
+                    Result { () throws(CommandFailure) in
+                        let matcher = Matcher(query.request, nowMs: progress.nowMs)
+                        for (item, reply) in zip(batch, replies) {
+                            try Self.add(
+                                item, reply, matcher, counts: isFirstPass, &ranking, &progress)
+                        }
+                        guard !matcher.isExhausted else {
+                            throw CommandFailure("ERR " + QueryFailure.tooExpensiveText)
+                        }
+                        progress.advance(past: batch.compactMap(\.hit))
+                        return progress.consumer.size
+                    }
+                }
             }
-            summary.isExhausted = matcher.isExhausted
-            return summary
-        } done: { [self] updated in
-            guard let updated else {
-                return finish(.failure(Self.overloaded("too many queries are queued")))
-            }
-            guard updated.size <= sizeMax else {
-                return finish(.failure(.replyTooLarge(sizeMax: sizeMax)))
-            }
-            guard !updated.isExhausted else {
-                return finish(.failure(CommandFailure("ERR " + QueryFailure.tooExpensiveText)))
-            }
-            summary = updated
-            guard summary.size > heldSize + Self.loopSizeMax else { return next() }
-            let hasRoom = call.hold(summary.size - exchange(&heldSize, with: summary.size))
-            if hasRoom {
-                next()
-            } else {
-                finish(.failure(Self.overloaded("replies exceed 'client-memory'")))
+        } done: { [self] result in
+            switch result {
+            case nil: finish(.overloaded("too many queries are queued"))
+            case .failure(let failure): finish(failure)
+            case .success(let size) where size <= heldSize + loopSizeMax: next()
+            case .success(let size):
+                let hasRoom = hold(size - exchange(&heldSize, with: size))
+                if hasRoom { next() } else { finish(.overloaded("replies exceed 'client-memory'")) }
             }
         }
     }
 
-    private static func overloaded(_ reason: String) -> CommandFailure {
-        CommandFailure(ErrorLine("OVERLOADED", .notDone, reason).text)
-    }
-}
-
-extension ResultAssembly.Summary {
-    /// - Parameter contents: what a quorum has of the key; nil if that is nothing of the index's
-    ///   type.
-    fileprivate mutating func add(
-        _ item: ResultAssembly.Item, _ contents: KeyContents?, _ matcher: Matcher, sizeMax: Int
-    ) {
-        var current = item.hit
+    /// - Parameter reply: what a quorum has of the key.
+    private static func add(
+        _ item: Item, _ reply: Reply, _ matcher: Matcher, counts: Bool, _ ranking: inout Ranking,
+        _ progress: inout QueryProgress<Consumer>
+    ) throws(CommandFailure) {
+        let contents = KeyContents(reply, isJSON: matcher.request.schema.isJSON)
+        var (current, isInvalid) = (item.hit, false)
         if contents == nil || contents?.fingerprint != item.hit?.fingerprint {
-            current = contents.flatMap { evaluate($0, item, matcher) }
+            (current, isInvalid) = contents.map { evaluate($0, item, matcher) } ?? (nil, false)
         }
-        guard item.hit != nil else {
-            guard let current else { return }
-            total += 1
-            return ranking.add(current)
+        if counts {
+            progress.total? += (current == nil ? 0 : 1) - (item.hit == nil ? 0 : 1)
+            progress.invalidCount += isInvalid ? 1 : 0
         }
-        guard let current, let contents else { return total -= 1 }
-        guard size <= sizeMax,
-            let fields = matcher.request.fields(
-                of: contents, distance: current.distance, sizeMax: sizeMax - size)
-        else { return size = sizeMax + 1 }
-        size += item.key.bytes.count + Reply.array(fields).memorySize
-        results.append(.init(key: item.key.bytes, score: current.score, fields: fields))
+        guard let current, let contents else { return }
+        if item.hit == nil {
+            ranking.add(current)
+        } else {
+            try progress.consumer.add(current, contents)
+        }
     }
 
-    private mutating func evaluate(
-        _ contents: KeyContents, _ item: ResultAssembly.Item, _ matcher: Matcher
-    )
-        -> Hit?
-    {
+    private static func evaluate(_ contents: KeyContents, _ item: Item, _ matcher: Matcher) -> (
+        Hit?, isInvalid: Bool
+    ) {
         let request = matcher.request
         let row = request.schema.row(of: contents)
         let verdict = matcher.verdict(on: row)
-        if verdict.isInvalid { invalidCount += 1 }
         let distance =
             verdict.needsDistance ? request.vector?.distance(to: contents, request.schema) : nil
         guard matcher.matches(verdict, distance: distance),
             request.keys?.contains(item.key.bytes) ?? true
-        else { return nil }
-        return Hit(
+        else { return (nil, verdict.isInvalid) }
+        let hit = Hit(
             owner: item.key.owner[...], fingerprint: contents.fingerprint,
             score: matcher.score(of: row, item.statistics), distance: distance,
             sortKey: matcher.sortKey(in: row).map { Array(row.bytes[$0])[...] })
+        return (hit, false)
+    }
+}
+
+extension CommandFailure {
+    static func overloaded(_ reason: String) -> CommandFailure {
+        CommandFailure(ErrorLine("OVERLOADED", .notDone, reason).text)
     }
 }

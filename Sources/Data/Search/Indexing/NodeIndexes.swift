@@ -44,6 +44,7 @@ public final class NodeIndexes: Sendable {
 
     let storage: any IndexStorage
     let limits: QueryLimits
+    let cursors = Locked(Cursors())
     private let state = Locked(State())
 
     public init(_ storage: any IndexStorage, limits: QueryLimits = QueryLimits()) {

@@ -11,6 +11,8 @@ public struct KeysCommand: Sendable {
     public let arguments: [[UInt8]]
     public let user: User
     public let database: Database
+    /// Set if the job writes only keys with this prefix, and needs no access to others.
+    var prefix: [UInt8]?
 
     public init(id: CommandID, arguments: [[UInt8]], user: User, database: Database) {
         (self.id, self.arguments, self.user, self.database) = (id, arguments, user, database)
@@ -36,8 +38,10 @@ public struct KeysCommand: Sendable {
         {
             return false
         }
-        return current.denial(of: ArgumentList(arguments)) == nil
-            && missingPermission(of: current, for: spec) == nil
+        let mayRun =
+            prefix.map { current.mayWriteAll(withPrefix: $0, by: id) }
+            ?? (current.denial(of: ArgumentList(arguments)) == nil)
+        return mayRun && missingPermission(of: current, for: spec) == nil
     }
 
     private func missingPermission(of user: User, for spec: JobSpec) -> CommandID? {

@@ -18,10 +18,13 @@ struct SearchCommands: CommandHandler {
         .indexDrop: { group, words in group.attempt(words, group.drop) },
         .indexList: { group, words in group.attempt(words, group.list) },
         .indexSearch: { group, words in group.attempt(words, group.search) },
+        .indexAggregate: { group, words in group.attempt(words, group.aggregate) },
+        .cursorRead: { group, words in group.attempt(words, group.readCursor) },
+        .cursorDelete: { group, words in group.attempt(words, group.deleteCursor) },
         .indexInfo: { group, words in group.attempt(words, group.describe) },
     ]
 
-    private static let exists = Reply.error("ERR Index already exists")
+    private static let exists = Reply.error("Index already exists")
 
     private func attempt(_ words: [[UInt8]], _ run: ([[UInt8]]) throws(CommandFailure) -> Void) {
         guard session.options.database == .zero else {
@@ -48,8 +51,10 @@ struct SearchCommands: CommandHandler {
     {
         guard let index = desk.indexes[name] else {
             try checkEpoch()
+            // Programs look for any of these three phrases.
+            let text = "no such index (Unknown index name, not found)"
             throw CommandFailure(
-                "ERR \(String(decoding: name.prefix(128), as: UTF8.self)): no such index")
+                "ERR \(String(decoding: name.prefix(128), as: UTF8.self)): \(text)")
         }
         try checkAccess(to: index, by: command)
         return index
@@ -70,13 +75,32 @@ struct SearchCommands: CommandHandler {
     }
 
     private func search(_ words: [[UInt8]]) throws(CommandFailure) {
+        query(try call(words, .indexSearch), by: desk.host.queries.search)
+    }
+
+    private func aggregate(_ words: [[UInt8]]) throws(CommandFailure) {
+        query(try call(words, .indexAggregate), by: desk.host.queries.aggregate)
+    }
+
+    private func query(
+        _ call: QueryCall, by run: @escaping (QueryCall, @escaping (Reply) -> Void) -> Void
+    ) {
         var wanted = consistency
         // The query's own timeout ends its wait.
-        if words.dropFirst(3).contains(where: { Keyword($0) == "timeout" }) {
+        if call.arguments.dropFirst(3).contains(where: { Keyword($0) == "timeout" }) {
             wanted.failsFast = true
         }
-        let (call, queries) = (try call(words, .indexSearch), desk.host.queries)
-        desk.outlastingStalls(under: wanted, { queries.search(call, done: $0) }, done: replyLater())
+        desk.outlastingStalls(under: wanted, { run(call, $0) }, done: replyLater())
+    }
+
+    private func readCursor(_ words: [[UInt8]]) throws(CommandFailure) {
+        let call = try call(Array(words[1...]), .cursorRead)
+        desk.host.queries.useCursor(call, done: replyLater())
+    }
+
+    private func deleteCursor(_ words: [[UInt8]]) throws(CommandFailure) {
+        let call = try call(Array(words[1...]), .cursorDelete)
+        desk.host.queries.useCursor(call, done: replyLater())
     }
 
     private func describe(_ words: [[UInt8]]) throws(CommandFailure) {
@@ -90,6 +114,7 @@ struct SearchCommands: CommandHandler {
         var call = QueryCall(try index(named: words[1], for: command), words)
         (call.version, call.consistency) = (session.options.encoder.version, consistency)
         call.replySizeMax = session.input.parser.replySizeMax
+        call.token = desk.random.next()
         call.hold = { [totals = desk.totals, sizeMax = desk.configuration.clientMemoryBytesMax] in
             totals.addBuffered(bytes: $0)
             return totals.bufferedBytes <= sizeMax
@@ -121,19 +146,28 @@ struct SearchCommands: CommandHandler {
             throw CommandFailure("ERR syntax error")
         }
         let index = try index(named: words[1], for: .indexDrop)
-        let deletions = (words.count == 2 ? [] : index.prefixes).map { prefix in
-            let options = ["TYPE", index.isJSON ? "ReJSON-RL" : "hash"].map { Array($0.utf8) }
-            return [Array("DKEYS".utf8), Array("DELETE".utf8), Glob.pattern(forPrefix: prefix)]
-                + options
-        }
-        if let first = deletions.first {
-            if desk.isFollowing { return answer(FollowingSpecs.readOnly) }
-            if let refusal = session.refusalByRules(of: ArgumentList(first)) {
-                return answer(refusal)
+        let deletes = words.count == 3
+        for command in [.indexDrop] + (deletes ? [CommandID.keysDelete] : [])
+        where !session.user.isUnrestricted {
+            guard
+                index.prefixes.allSatisfy({ session.user.mayWriteAll(withPrefix: $0, by: command) })
+            else {
+                throw CommandFailure(
+                    "NOPERM this user needs '+\(command)' and write access to all keys with "
+                        + "the prefixes of the index")
             }
         }
-        let jobs = deletions.map {
-            KeysCommand(id: .keysDelete, arguments: $0, user: session.user, database: .zero)
+        if deletes, desk.isFollowing { return answer(FollowingSpecs.readOnly) }
+        let jobs = (deletes ? index.prefixes : []).map { prefix in
+            let options = ["TYPE", index.isJSON ? "ReJSON-RL" : "hash"].map { Array($0.utf8) }
+            let arguments = [
+                Array("DKEYS".utf8), Array("DELETE".utf8), Glob.pattern(forPrefix: prefix),
+            ]
+            var job = KeysCommand(
+                id: .keysDelete, arguments: arguments + options, user: session.user, database: .zero
+            )
+            job.prefix = prefix
+            return job
         }
         Self.drop(index.id, after: jobs[...], answering: reserveReply(), desk)
     }

@@ -8,7 +8,7 @@ internal import MartletRESP
 internal import MartletSessions
 internal import MartletSettings
 
-/// What tools ask of every Redis: the answers of a server that has no modules.
+/// What tools ask of every Redis.
 struct ToolCommands: NodeCommandHandler {
     let session: ClientSession
     let node: NodeServices
@@ -22,7 +22,7 @@ struct ToolCommands: NodeCommandHandler {
                 return .ok
             }
         },
-        .moduleList: { group, _ in group.answer(.array([])) },
+        .moduleList: { group, _ in group.answer(.modules) },
         .shutdown: { $0.shutDown($1) },
     ]
 

@@ -47,6 +47,8 @@ struct ClusterOptions {
     var valueSizeMax = 16 << 20
     /// Nil for the default.
     var plainStringSizeMax: Int?
+    /// Throughout the run.
+    var isAtHighestLevel: Bool { builds == nil && featureLevel == .highest }
     /// Of each shard; nil for the engine's own.
     var bounds = Bounds()
     var queries = QueryLimits()

@@ -44,6 +44,7 @@ extension Plan {
         options.queries.postingsMax = apart.pick([2, 1000, 1000])
         options.queries.scannedMax = apart.pick([0, 1000])
         options.queries.chunkCostMax = apart.pick([1, 500, .max])
+        options.queries.passCountMax = apart.pick([2, 1000, 1000])
     }
 
     private mutating func addWorkloads(_ random: inout SeededRandom) {

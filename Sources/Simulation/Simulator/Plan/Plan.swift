@@ -112,7 +112,7 @@ struct Plan {
 
     /// False if the run is at feature level 5 for some time, where an abandoned write can come
     /// back.
-    var usesBallots: Bool { options.builds == nil && options.featureLevel == .highest }
+    var usesBallots: Bool { options.isAtHighestLevel }
 
     var hasPagedStrings: Bool {
         spec.isFullMix && usesBallots && options.valueSizeMax >= SparseString.denseSizeMax

@@ -184,6 +184,8 @@ private final class NoQueries: QueryService {
     }
 
     func search(_: QueryCall, done: @escaping (Reply) -> Void) { done(.error(reason)) }
+    func aggregate(_: QueryCall, done: @escaping (Reply) -> Void) { done(.error(reason)) }
+    func useCursor(_: QueryCall, done: @escaping (Reply) -> Void) { done(.error(reason)) }
     func describe(_: QueryCall, done: @escaping (Reply) -> Void) { done(.error(reason)) }
     func serve(_: [[UInt8]], done: @escaping (Reply) -> Void) -> Bool { false }
 }

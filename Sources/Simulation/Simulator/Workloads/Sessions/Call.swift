@@ -86,7 +86,9 @@ final class Call {
     var hasParts: Bool { if case .array = end?.reply { true } else { false } }
 
     /// Whether the models know its commands. Jobs and queries have checks of their own.
-    var isModeled: Bool { !["DUMP", "FT.SEARCH", Queries.command].contains(commands[0][0]) }
+    var isModeled: Bool {
+        !["DUMP", "FT.SEARCH", "FT.AGGREGATE", Queries.command].contains(commands[0][0])
+    }
 
     /// Whether the client may conclude that it has had no effect.
     var isNotDone: Bool { end?.reply == .nullArray || end?.reply.errorLine?.outcome == .notDone }

@@ -93,6 +93,8 @@ struct ItemQuery {
     private let isNearest: Bool
     /// Whether its results are ordered by their scores, which the model does not compute.
     private let isScored: Bool
+    /// Whether it counts and sums the matches for each tag.
+    private let isAggregate: Bool
 
     static func schema(isJSON: Bool) -> [String] {
         let vector = "VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
@@ -104,7 +106,10 @@ struct ItemQuery {
     }
 
     /// - Parameter likely: what some key is thought to hold, so that narrow queries have results.
-    init(of index: String, likely: IndexedItem, startNs: UInt64, _ random: inout SeededRandom) {
+    init(
+        of index: String, likely: IndexedItem, mayAggregate: Bool, startNs: UInt64,
+        _ random: inout SeededRandom
+    ) {
         var clause = Self.leaf(likely, &random)
         for _ in 0..<Int.random(in: 0...2, using: &random) {
             let (first, second) = (clause, Self.leaf(likely, &random))
@@ -133,7 +138,13 @@ struct ItemQuery {
             ? ["(\(clause.text))=>[KNN \(limit) @v $q AS d]"] + nearest
             : [clause.text] + (isScored ? [] : ["SORTBY", "n"])
         let options = ["RETURN", "2", "t", "n", "LIMIT", "0", "\(limit)", "DIALECT", "2"]
-        call = Call(.plain, [["FT.SEARCH", index] + words + options], startNs: startNs)
+        isAggregate = mayAggregate && !isNearest && random.oneIn(3)
+        let steps = "GROUPBY 1 @t REDUCE TOLIST 1 @__key REDUCE COUNT 0 REDUCE SUM 1 @n DIALECT 2"
+        let command =
+            isAggregate
+            ? ["FT.AGGREGATE", index, clause.text] + steps.split(separator: " ").map(String.init)
+            : ["FT.SEARCH", index] + words + options
+        call = Call(.plain, [command], startNs: startNs)
     }
 
     private static func leaf(_ likely: IndexedItem, _ random: inout SeededRandom) -> Clause {
@@ -153,6 +164,7 @@ struct ItemQuery {
     ///
     /// - Parameter items: by key, ascending. Nil for a key that may hold anything.
     func defect(of reply: [Reply], _ items: [(key: String, item: IndexedItem?)]) -> String? {
+        if isAggregate { return defect(ofGroups: reply, items) }
         let openCount = items.count { $0.item == nil }
         var matches: [(key: String, item: IndexedItem, rank: Int)] = []
         for case (let key, let item?) in items where item.exists && clause.matches(item) {
@@ -185,6 +197,27 @@ struct ItemQuery {
             var fields: [String] = item.tag.map { ["t", $0] } ?? []
             if let number = item.number { fields += ["n", "\(number)"] }
             if result.fields.sorted() != fields.sorted() { return "\(key) has \(fields)" }
+        }
+        return nil
+    }
+
+    private func defect(ofGroups reply: [Reply], _ items: [(key: String, item: IndexedItem?)])
+        -> String?
+    {
+        var tags: [String: String] = [:]
+        for case .array(let row) in reply.dropFirst() where row.count == 8 {
+            let keys = row[3].strings
+            guard row[5].summary == "\(keys.count)",
+                keys.allSatisfy({ tags.updateValue(row[1].summary, forKey: $0) == nil })
+            else { return "a key is counted twice" }
+            let members = items.filter { keys.contains($0.key) }
+            guard members.allSatisfy({ $0.item != nil }) else { continue }
+            let sum = members.reduce(0) { $0 + ($1.item?.number ?? 0) }
+            if row[7].summary != "\(sum)" { return "the sum of \(keys) is \(sum)" }
+        }
+        for case (let key, let item?) in items {
+            let tag = item.exists && clause.matches(item) ? item.tag ?? Reply.null.summary : nil
+            if tags[key] != tag { return "\(key) belongs in \(tag ?? "no group")" }
         }
         return nil
     }

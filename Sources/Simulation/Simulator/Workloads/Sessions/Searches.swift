@@ -139,7 +139,8 @@ final class Searches: Routine {
         near key: String, in round: Round, by reader: SessionClient, _ random: inout SeededRandom
     ) {
         let query = ItemQuery(
-            of: round.prefix, likely: round.likelyItem(of: key), startNs: cluster.timeNs, &random)
+            of: round.prefix, likely: round.likelyItem(of: key),
+            mayAggregate: cluster.options.isAtHighestLevel, startNs: cluster.timeNs, &random)
         round.queries.append(query)
         reader.make(query.call, in: round.group)
     }
