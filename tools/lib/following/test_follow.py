@@ -539,13 +539,14 @@ class Following(Migrating):
             self.assertNotIn(b"cret", path.read_bytes())
 
 
+BITS = {"long": [7, 100_000, 150_000_000], "short": [3, 900_000], "tail": [140_000_000]}
+
+
 class Bitmaps(Migrating):
     """Strings beyond `value-max`, which the cluster stores as pages."""
 
-    BITS = {"long": [7, 100_000, 150_000_000], "short": [3, 900_000], "tail": [140_000_000]}
-
     def expect_bits(self, server: Node | Redis) -> None:
-        for key, bits in self.BITS.items():
+        for key, bits in BITS.items():
             self.assertEqual(server.call("STRLEN", key), bits[-1] // 8 + 1)
             self.assertEqual(server.call("BITCOUNT", key), len(bits))
             self.assertEqual([server.call("GETBIT", key, bit) for bit in bits], [1] * len(bits))
@@ -559,7 +560,7 @@ class Bitmaps(Migrating):
         self.catch_up(source)
         source.call("SETBIT", "other", 140_000_000, 1)
         source.call("RESTORE", "tail", 0, source.call("DUMP", "other"))
-        for key, bits in self.BITS.items():
+        for key, bits in BITS.items():
             for bit in bits:
                 source.call("SETBIT", key, bit, 1)
         self.catch_up(source)
@@ -574,7 +575,7 @@ class Bitmaps(Migrating):
         self.expect_bits(target)
         for name, options in [("dump", []), ("rdb", ["--format", "rdb"])]:
             run(DUMP, "export", "--node", node.address, *options, self.folder / name)
-            node.call("DEL", *self.BITS)
+            node.call("DEL", *BITS)
             run(DUMP, "import", "--node", node.address, self.folder / name)
             self.expect_bits(node)
 
@@ -737,7 +738,8 @@ class Modules(Disguised):
             return ["index_definition", ["key_type", "HASH", "prefixes", ["book:"]],
                     "attributes", attributes]
 
-        indexes = {b"books": index("year NUMERIC"), b"old": index("a TAG"), b"map": index("at GEOSHAPE")}
+        indexes = {
+            b"books": index("year NUMERIC"), b"old": index("a TAG"), b"map": index("at GEOSHAPE")}
         self.facade.answers["FT._LIST"] = lambda _: reply(list(indexes))
         self.facade.answers["FT.INFO"] = lambda words: reply(indexes.get(words[0], []))
         self.source.run("HSET book:1 year 1999 title birds; HSET book:2 year 2020 title birds")
