@@ -96,12 +96,6 @@ public enum Operation: Sendable, Equatable {
 
     /// Whether it processes elements of more than `size` bytes, counted as for size limits.
     public func processes(over size: Int, of object: borrowing Object, nowMs: UInt64) -> Bool {
-        // The bytes of a string take much less time than those of short elements.
-        if kind == .read, let string = object.pagedString, engineOperation == nil,
-            workload(onValueOf: string.count) / 16 > size
-        {
-            return true
-        }
         guard case .command(let command) = self else { return false }
         // A short element takes about an eighth of that in a payload.
         if command.body.traits.contains(.unpacksCollection) { return 8 * payloadSize > size }
@@ -115,7 +109,7 @@ public enum Operation: Sendable, Equatable {
         return count > 1 && count * (object.payloadSize / object.cellCount) > size
     }
 
-    /// Whether `processes(over:of:nowMs:)` can be true of anything but a paged string.
+    /// Whether `processes(over:of:nowMs:)` can be true.
     public var mayProcessMuch: Bool {
         guard case .command(let command) = self else { return false }
         return command.body.elementCount != nil || command.body.traits.contains(.unpacksCollection)

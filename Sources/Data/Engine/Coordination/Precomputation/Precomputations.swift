@@ -53,9 +53,7 @@ struct Precomputations: Sendable {
     ) -> Bool {
         switch step.kind {
         case .begin, .release: return false
-        case .run(let operation, _)
-        where (operation.mayProcessMuch || branch.staged.entry.object.collectionType == .string)
-            && !isPrecomputing(request.key):
+        case .run(let operation, _) where operation.mayProcessMuch && !isPrecomputing(request.key):
             guard !branch.isPrepared else { return false }
             branch.setClock(step.nowMs)
             let (staged, nowMs) = (branch.staged, branch.nowMs)
