@@ -74,8 +74,8 @@ struct Ranking: Sendable {
     func precedes(_ left: Hit, _ right: Hit) -> Bool {
         switch order {
         case .key: break
-        case .score: if left.score != right.score { return left.score > right.score }
-        case .distance:
+        case .score where left.score != right.score: return left.score > right.score
+        case .score, .distance:
             guard left.distance != right.distance else { break }
             guard let first = left.distance, let second = right.distance else {
                 return right.distance == nil
@@ -88,6 +88,7 @@ struct Ranking: Sendable {
             }
             return first.lexicographicallyPrecedes(second) != isDescending
         }
-        return left.owner.span.compare(right.owner, from: 8) < 0
+        let names = left.owner.span.compare(right.owner, from: 8)
+        return isDescending ? names > 0 : names < 0
     }
 }

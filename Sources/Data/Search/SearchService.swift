@@ -15,6 +15,13 @@ public final class SearchService: QueryService {
     /// A node that has failed a query is asked last for so long.
     private static let avoidedNs: UInt64 = 5_000_000_000
     private static let countQuery = ["*", "LIMIT", "0", "0"].map { Array($0.utf8) }
+    /// Clients look these up in `FT.INFO`. They are about structures in Redis' memory.
+    private static let absentStatistics = [
+        "max_doc_id", "num_terms", "num_records", "inverted_sz_mb", "vector_index_sz_mb",
+        "total_inverted_index_blocks", "offset_vectors_sz_mb", "doc_table_size_mb",
+        "sortable_values_size_mb", "key_table_size_mb", "records_per_doc_avg",
+        "bytes_per_record_avg", "offsets_per_term_avg", "offset_bits_per_record_avg", "cleaning",
+    ]
 
     let replica: QueryReplica
     private var host: any QueryHost { replica.host }
@@ -31,11 +38,12 @@ public final class SearchService: QueryService {
     public func definition(_ arguments: [[UInt8]], token: UInt64) throws(CommandFailure)
         -> IndexDefinition
     {
-        let options = Array(arguments.dropFirst(2))
+        var options = Array(arguments.dropFirst(2))
         let schema: IndexSchema
         do { schema = try IndexSchema(options) } catch { throw CommandFailure(error) }
-        if let type = schema.fields.compactMap(\.sixthLevelType).first {
-            try requireLevel(for: "a \(type) field")
+        if let feature = schema.sixthLevelFeature { try requireLevel(for: feature) }
+        if replica.map.topology.featureLevel >= .sixth {
+            options.insert(IndexSchema.formatOption, at: 0)
         }
         return IndexDefinition(
             token: token, name: arguments[1], isJSON: schema.isJSON, prefixes: schema.prefixes,
@@ -63,13 +71,15 @@ public final class SearchService: QueryService {
 
     public func describe(_ call: QueryCall, done: @escaping (Reply) -> Void) {
         find(call, Self.countQuery[...], isEstimate: true, done: done) { progress in
-            let figures: [Reply] = [
-                .bulk("num_docs"), .integer(Int64(progress.total ?? 0)),
-                .bulk("hash_indexing_failures"),
-                .integer(Int64(progress.invalidCount)), .bulk("indexing"),
-                .integer(progress.indexedShare < 1 ? 1 : 0),
-                .bulk("percent_indexed"), .double(progress.indexedShare),
-            ]
+            let figures: [Reply] =
+                [
+                    .bulk("num_docs"), .integer(Int64(progress.total ?? 0)),
+                    .bulk("hash_indexing_failures"),
+                    .integer(Int64(progress.invalidCount)), .bulk("indexing"),
+                    .integer(progress.indexedShare < 1 ? 1 : 0),
+                    .bulk("percent_indexed"), .double(progress.indexedShare), .bulk("Index Errors"),
+                    .map([.bulk("indexing failures"), .integer(Int64(progress.invalidCount))]),
+                ] + Self.absentStatistics.flatMap { [.bulk($0), .integer(0)] }
             return .map(
                 [.bulk("index_name"), .bulk(call.index.name)]
                     + progress.index.schema.description(in: call.version) + figures)
@@ -158,6 +168,7 @@ public final class SearchService: QueryService {
         }
         guard !isOver else { return done(nil) }
         do {
+            if let option = parsed?.request.sixthLevelOption { try requireLevel(for: option) }
             if isLater {
                 try requireLevel(for: "a LIMIT beyond \(SearchRequest.passCountMax) matches")
             }

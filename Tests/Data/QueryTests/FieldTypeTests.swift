@@ -26,7 +26,11 @@ import Testing
         let rows = try places.map { index.schema.row(of: try hash(Array($0.utf8))) }
         let matcher = Matcher(request, nowMs: 0)
         #expect(rows.indices.filter { matcher.verdict(on: rows[$0]).ifFar } == expected)
-        let ranges = try #require(request.postings(of: 0, index.keys))
+        let option = try SearchRequest(words("* GEOFILTER f " + circle)[...], index.schema)
+        #expect(
+            rows.indices.filter { Matcher(option, nowMs: 0).verdict(on: rows[$0]).ifFar }
+                == expected)
+        let ranges = try #require(request.leaves[0].postings(index.keys))
         for posting in expected.map({ index.postings(of: 0, in: rows[$0])[0] }) {
             let isListed = ranges.contains {
                 !posting.lexicographicallyPrecedes($0.from)

@@ -51,6 +51,12 @@ import Testing
         ("-@tags:{pets}", [2]), ("quick -brown", [0]), ("brown | @year:[-4 -3]", [1, 2]),
         ("quick (brown | ärger)", [1]), ("%quack%", [0, 1]), ("%quacks%", []), ("%%arge%%", [2]),
         ("@title:dogs brown", [1]), ("@title:dogs bro*", []), ("-brown quick", [0]),
+        // A field of another type, or of none, has no matches.
+        ("@nope:dog", []), ("-@title:{dogs}", [0, 1, 2]), ("@tags:[1 2] | brown", [1]), ("q*", []),
+        (#"@tags:{"a-b"}"#, [0]), ("@tags:{a-b}", [0]), ("@tags:{a.b}", []),
+        ("@year:[--1999,2e3]", [0]),
+        (#""dogs quick""#, [0]), (#""a quick fox""#, []), ("(quick foxes)=>{$slop:0}", [0]),
+        ("(foxes quick)=>{$slop:1}", [0, 1]), ("(foxes quick)=>{$slop:1; $inorder:true}", []),
     ]
 
     @Test(arguments: cases) func `a query matches`(_ query: String, _ expected: [Int]) throws {
@@ -62,11 +68,19 @@ import Testing
         ("-brown -ärger", [0]), ("@title:memories|dogs", [0, 1]), ("@title:dogs|brown", [0, 1]),
         ("@title:dogs brown", []), ("@title:dogs bro*", [1]), ("quick brown|ärger", [1, 2]),
         ("@title:(@body:fox)", []), ("~brown ärger", [0, 1, 2]),
+        ("@tags:{carpets} | pets", [0, 1, 2]), (#""quick the fox""#, [0]), ("w'?rger'", []),
     ]
 
     @Test(arguments: firstDialect)
     func `operators reach further in dialect 1`(_ query: String, _ expected: [Int]) throws {
         #expect(try matches(query, "DIALECT 1") == expected)
+    }
+
+    @Test func `options narrow a query`() throws {
+        #expect(try matches("dog brown", "SLOP 2") == [1])
+        #expect(try matches("dog brown", "SLOP 1") == [])
+        #expect(try matches("brown dog", "INORDER") == [])
+        #expect(try matches("dog", "FILTER year (1999 inf") == [1])
     }
 
     @Test func `a parameter loses its escapes`() throws {
@@ -136,7 +150,10 @@ import Testing
     }
 
     private static let refusals: [(String, String)] = [
-        ("dog (", "offset 5"), ("@year:[1 x]", "offset 9"), ("@nope:dog", "nope"),
+        ("dog (", "offset 4"), ("@year:[1 x]", "offset 9 near x"),
+        ("@tags:{''}", "INDEXEMPTY"), ("dog=>{$slop:-2}", "Invalid value"),
+        ("dog=>{$x:1}", "attribute x"),
+
         ("%%dog%", "expected '%'"), ("*=>[KNN 1 @v $missing]", "missing"),
         (String(repeating: "(", count: 10_000), "Syntax error"),
     ]

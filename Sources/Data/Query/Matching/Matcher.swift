@@ -1,17 +1,6 @@
 internal import MartletKernels
 internal import MartletObjects
 
-/// What a lead knows of the text in an index, for BM25.
-public struct TextStatistics: Sendable {
-    public var keyCount = 1.0
-    /// The terms of a key.
-    public var meanLength = 1.0
-    /// By leaf: the keys that it matches.
-    public var frequencies: [Double] = []
-
-    public init() {}
-}
-
 /// What a row says about its key, before the distance of its vector is known.
 public struct Verdict: Sendable {
     /// Whether the key matches if its vector is within the query's radius, and if it is not.
@@ -25,13 +14,10 @@ public struct Verdict: Sendable {
 
 /// Evaluates a query on rows. Confined to one thread.
 public final class Matcher {
-    /// The usual parameters of BM25 (Robertson and Zaragoza, 2009).
-    private static let (saturation, lengthShare) = (1.2, 0.75)
-
     /// About half a second.
     private static let workMax = 256 << 20
-    /// A distance on the Earth takes as long as comparing so many bytes.
-    private static let distanceWork = 512
+    /// A distance on the Earth, and a stem, take as long as comparing so many bytes.
+    private static let (distanceWork, stemWork) = (512, 64)
 
     /// The bytes that it may have compared so far.
     public private(set) var work = 0
@@ -40,7 +26,7 @@ public final class Matcher {
 
     public let request: SearchRequest
     private let nowMs: UInt64
-    private lazy var stemmer = Stemmer()
+    private(set) lazy var stemmer = Stemmer()
     private var fields: [IndexField] { request.schema.fields }
 
     /// - Parameter nowMs: what expires up to then is gone.
@@ -54,12 +40,26 @@ public final class Matcher {
         for leaf in driver {
             for field in request.leaves[leaf].fields
             where row.fields[field].flags.contains(.uncertain)
-                || count(leaf, in: field, of: row, upTo: 1) > 0
+                || has(request.leaves[leaf].test, in: field, of: row)
             {
                 return true
             }
         }
         return false
+    }
+
+    /// Whether the query is about a value that the row lacks, so that the key has to be read.
+    public func needsContents(_ row: borrowing Row) -> Bool {
+        for field in fields.indices where row.fields[field].flags.contains(.omitted) {
+            let related = fields[field].isText ? request.schema.textFields : [field]
+            if request.leaves.contains(where: { related.contains($0.fields[0]) }) { return true }
+        }
+        return false
+    }
+
+    /// Whether the row has one of the query's terms.
+    public func has(_ term: Leaf, _ row: borrowing Row) -> Bool {
+        has(term.test, inAnyOf: term.fields, of: row)
     }
 
     public func verdict(on row: borrowing Row) -> Verdict {
@@ -94,104 +94,78 @@ public final class Matcher {
         return row.fields[field].sortKey
     }
 
-    /// BM25 over the text leaves, in which an occurrence counts as its field's weight.
-    public func score(of row: borrowing Row, _ statistics: TextStatistics) -> Double {
-        guard request.isScored else { return request.schema.score }
-        let relativeLength = Double(row.length(request.schema)) / max(statistics.meanLength, 1)
-        let damping = Self.saturation * (1 - Self.lengthShare + Self.lengthShare * relativeLength)
-        var score = 0.0
-        for (index, keys) in zip(request.leaves.indices, statistics.frequencies)
-        where request.leaves[index].isScored {
-            var frequency = 0.0
-            for field in request.leaves[index].fields where isLive(field, of: row) {
-                guard case .text(let weight) = fields[field].kind else { continue }
-                frequency += weight * Double(count(index, in: field, of: row, upTo: .max))
-            }
-            let others = max(0, statistics.keyCount - keys)
-            let rarity = naturalLogarithm(1 + (others + 0.5) / (keys + 0.5))
-            let saturated = frequency * (Self.saturation + 1) / (frequency + damping)
-            score += request.leaves[index].weight * rarity * saturated
-        }
-        let weighted = score * request.schema.score
-        return weighted.isNaN ? .infinity : weighted
-    }
-
-    private func isLive(_ field: Int, of row: borrowing Row) -> Bool {
+    func isLive(_ field: Int, of row: borrowing Row) -> Bool {
         row.has(field) && row.fields[field].deadlineMs > nowMs
     }
 
-    private func holds(_ predicate: Predicate, _ row: borrowing Row, isNear: Bool) -> Bool {
-        switch predicate {
+    func holds(_ predicate: Predicate, _ row: borrowing Row, isNear: Bool) -> Bool {
+        switch predicate.kind {
         case .everything, .optional: return true
         case .nothing: return false
         case .hasField(let field): return isLive(field, of: row)
         case .isNear: return isNear
-        case .not(let inner): return !holds(inner, row, isNear: isNear)
-        case .all(let parts):
-            for part in parts where !holds(part, row, isNear: isNear) { return false }
-            return true
-        case .any(let parts):
-            for part in parts where holds(part, row, isNear: isNear) { return true }
+        case .not: return !holds(predicate.parts[0], row, isNear: isNear)
+        case .all, .phrase:
+            for part in predicate.parts where !holds(part, row, isNear: isNear) { return false }
+            let proximity = predicate.proximity ?? Proximity(slop: 0, isOrdered: true)
+            return areWithin(proximity, predicate.parts, row, isNear: isNear)
+        case .any:
+            for part in predicate.parts where holds(part, row, isNear: isNear) { return true }
             return false
-        case .leaf(let leaf):
-            for field in request.leaves[leaf].fields
-            where isLive(field, of: row) && count(leaf, in: field, of: row, upTo: 1) > 0 {
-                return true
-            }
-            return false
+        case .leaf(let leaf): return has(request.leaves[leaf], row)
+        case .term(let term, let fields):
+            return has(request.terms[term].test, inAnyOf: fields, of: row)
         }
     }
 
-    private func spend(_ amount: Int) -> Bool {
+    func spend(_ amount: Int) -> Bool {
         work += amount
         return !isExhausted
     }
 
-    /// How many of the field's values pass the leaf's test.
-    private func count(_ leaf: Int, in field: Int, of row: borrowing Row, upTo limit: Int) -> Int {
-        let (test, bytes) = (request.leaves[leaf].test, row.bytes)
-        let passes = if case .phrase(let words) = test { words.count } else { 1 }
-        guard spend(passes * row.fields[field].values.count) else { return 0 }
-        var count = 0
-        func add(_ isMatch: Bool) -> Bool {
-            if isMatch { count += 1 }
-            return count >= limit
+    private func has(_ test: Leaf.Test, inAnyOf fields: [Int], of row: borrowing Row) -> Bool {
+        for field in fields where isLive(field, of: row) && has(test, in: field, of: row) {
+            return true
         }
+        return false
+    }
+
+    /// Whether one of the field's values passes the test.
+    private func has(_ test: Leaf.Test, in field: Int, of row: borrowing Row) -> Bool {
+        guard spend(row.fields[field].values.count) else { return false }
         switch test {
-        case .numbers(let range): _ = row.containsNumber(in: field) { add(range.contains($0)) }
+        case .numbers(let range): return row.containsNumber(in: field, where: range.contains)
         case .area(let area):
-            _ = row.containsNumber(in: field) {
+            return row.containsNumber(in: field) {
                 !spend(Self.distanceWork)
-                    || add(area.distance(to: GeoPoint(score: Double(ordered: $0))) != nil)
+                    || area.distance(to: GeoPoint(score: Double(ordered: $0))) != nil
             }
-        case .phrase(let words):
-            // By the number of its words that end here, less one.
-            var begun = [Bool](repeating: false, count: words.count)
-            _ = row.containsTerm(in: field) { term in
-                for place in words.indices.reversed() {
-                    begun[place] =
-                        (place == 0 || begun[place - 1]) && bytes[term] == words[place][...]
-                }
-                return add(begun[words.count - 1])
-            }
-        case .oneOf, .word, .pattern, .fuzzy:
-            _ = row.containsTerm(in: field) { add(accepts(bytes[$0], test, in: field)) }
+        case .oneOf, .word, .inflection, .pattern, .fuzzy:
+            let bytes = row.bytes
+            return row.containsTerm(in: field) { accepts(bytes[$0], test, in: field) }
         }
-        return count
+    }
+
+    private func isInflection(_ term: ArraySlice<UInt8>, of stem: Stem, in field: Int) -> Bool {
+        term.count >= Stem.inflectionSizeMin && term.starts(with: stem.prefix)
+            && term != stem.bytes[...] && !fields[field].has(.noStem) && spend(Self.stemWork)
+            && stemmer.stem(term) == stem.bytes
     }
 
     func accepts(_ term: ArraySlice<UInt8>, _ test: Leaf.Test, in field: Int) -> Bool {
         switch test {
-        case .numbers, .area, .phrase: return true
+        case .numbers, .area: return true
         case .pattern(let pattern):
-            return !term.isEmpty && spend(term.count * pattern.parts.count) && pattern.matches(term)
+            guard !term.isEmpty || !fields[field].isText else { return false }
+            return spend(term.count * pattern.parts.count)
+                && pattern.matches(term == Tokenizer.emptyText[...] ? [] : term)
         case .fuzzy(let fuzzy):
             return !term.isEmpty && spend(term.count * fuzzy.characters.count)
-                && fuzzy.matches(term)
-        case .word(let word, let stem):
-            return term == word[...]
-                || term.starts(with: stem.prefix) && !fields[field].has(.noStem)
-                    && stemmer.stem(term) == stem.bytes
+                && fuzzy.matches(term == Tokenizer.emptyText[...] ? [] : term)
+        case .word(let word, let stem, let isScoped):
+            return term == word[...] || isInflection(term, of: stem, in: field)
+                || term == stem.bytes[...] && !(isScoped && fields[field].has(.noStem))
+        case .inflection(let stem): return isInflection(term, of: stem, in: field)
         case .oneOf(let terms):
             var (low, high) = (0, terms.count)
             while high - low > 1 {

@@ -1,19 +1,45 @@
 internal import MartletObjects
 
-/// The condition of a query.
-public indirect enum Predicate: Sendable {
-    case everything
-    case nothing
-    /// The index of a `Leaf` of the query.
-    case leaf(Int)
-    case hasField(Int)
-    /// The key's vector is within the radius of the query's `VectorClause`.
-    case isNear
-    case all([Predicate])
-    case any([Predicate])
-    case not(Predicate)
-    /// Always true. Its terms count towards the score.
-    case optional(Predicate)
+/// The condition of a query, as a tree.
+public struct Predicate: Sendable {
+    public enum Kind: Sendable, Equatable {
+        case everything, nothing
+        /// The index of a `Leaf` of the query. Its parts are the terms by which it is scored.
+        case leaf(Int)
+        /// One of `SearchRequest.terms`, in one of these fields.
+        case term(Int, fields: [Int])
+        case hasField(Int)
+        /// The key's vector is within the radius of the query's `VectorClause`.
+        case isNear
+        case all, any, not
+        /// Its parts follow each other.
+        case phrase
+        /// Always true. Its part counts towards the score.
+        case optional
+    }
+
+    public let kind: Kind
+    public internal(set) var parts: [Predicate]
+    var weight = 1.0
+    /// Set for `all`.
+    var proximity: Proximity?
+    /// Whether the parser must add no parts to it.
+    var isClosed = false
+
+    init(_ kind: Kind, _ parts: [Predicate] = []) { (self.kind, self.parts) = (kind, parts) }
+
+    /// Whether a word outside a negation counts towards the score.
+    func ranksText(_ schema: IndexSchema) -> Bool {
+        if case .term(_, let fields) = kind { return schema.fields[fields[0]].isText }
+        return kind != .not && parts.contains { $0.ranksText(schema) }
+    }
+}
+
+/// How near the words of a conjunction have to be.
+struct Proximity: Sendable {
+    /// The most words that may be between them.
+    var slop: Int?
+    var isOrdered = false
 }
 
 /// A condition that holds if one value of one of its fields passes a test.
@@ -27,24 +53,24 @@ public struct Leaf: Sendable {
         case area(GeoArea)
         /// Ascending.
         case oneOf([[UInt8]])
-        /// Any form of a word, or only the word in a field with `NOSTEM`.
-        case word([UInt8], Stem)
+        /// A word, its stem, or an inflection. A field with `NOSTEM` has no inflections, and has
+        /// the stem only if the query names no field.
+        case word([UInt8], Stem, isScoped: Bool)
+        /// A longer word with this stem, other than the stem itself.
+        case inflection(Stem)
         case pattern(TermPattern)
         case fuzzy(FuzzyTerm)
-        /// Terms that follow each other.
-        case phrase([[UInt8]])
     }
 
     let fields: [Int]
     let test: Test
-    /// Of its part of the score; 0 unless it is about text and outside a negation.
-    var weight = 0.0
-
-    public var isScored: Bool { weight > 0 }
 }
 
 /// What the forms of a word have in common.
 struct Stem: Sendable {
+    /// Redis does not stem the shorter words of a text.
+    static let inflectionSizeMin = 4
+
     let bytes: [UInt8]
     /// What all of them begin with, by which their postings are found.
     let prefix: [UInt8]

@@ -1,4 +1,5 @@
 internal import MartletDocuments
+internal import MartletKernels
 internal import MartletObjects
 public import MartletRESP
 
@@ -30,7 +31,7 @@ extension SearchRequest {
         for output in outputs {
             let value: [UInt8]? =
                 switch output.source {
-                case .distance: distance.map(Self.text)
+                case .distance: distance.map { generalFormat(Double($0), digits: 12) }
                 case .field(let name): contents.field(named: name)?.value
                 case .path(let path):
                     text(at: path, of: contents, sizeMax: room, sharers: outputs.count)
@@ -49,11 +50,6 @@ extension SearchRequest {
             items += [.bulk(field.name), .bulk(field.value)]
         }
         return items
-    }
-
-    private static func text(of distance: Float) -> [UInt8] {
-        let text = distance.description
-        return Array(text.utf8.dropLast(text.hasSuffix(".0") ? 2 : 0))
     }
 
     /// The first match, and a string without its quotes. It stops once it has more than `sizeMax`.

@@ -31,7 +31,7 @@ public final class LocalIndex: Sendable {
             changes.append(
                 value.map { .put(family, key: name, value: $0) } ?? .delete(family, key: name))
         }
-        write(keys.rows, row?.bytes)
+        write(keys.rows, row?.record(schema))
         // Release 0.4.0 may have stored all postings of such a field in place of this one.
         for index in schema.fields.indices
         where isDifference && row?.fields[index].flags.contains(.uncertain) == true {

@@ -10,11 +10,13 @@ internal import MartletHashing
 //       u8      `Row.Flags`
 //       varint  if it expires: when
 //       …       if it is present: its sort key and its values (varint length, bytes)
+//     varint  optional, from feature level 6 on: the frequency of its commonest word or stem
 //
 //     values of a NUMERIC field      each a u64 in the order of numbers, big endian
 //     of a GEO field                 the same for the score of each `GeoPoint`
 //     of a TAG field                 each a varint length and the tag
-//     of a TEXT field                the same for each term, with an empty one between two texts
+//     of a TEXT field                the same for each term, with an empty one between two texts;
+//                                    see also `Tokenizer.emptyText`
 //     of a VECTOR field              nothing
 
 /// Reads rows, one after the other, without allocating for each.
@@ -36,6 +38,8 @@ public struct Row: Sendable {
         /// The key is a candidate whenever the field drives a query: see `IndexableCells`.
         static let uncertain = Flags(rawValue: 4)
         static let expires = Flags(rawValue: 8)
+        /// Its tags or words are too many to be stored. From feature level 6 on.
+        static let omitted = Flags(rawValue: 16)
     }
 
     struct Field: Sendable {
@@ -50,6 +54,8 @@ public struct Row: Sendable {
     public private(set) var fingerprint: UInt64 = 0
     private(set) var deadlineMs = UInt64.max
     private(set) var fields: [Field]
+    /// Only for scores, so it does not matter if the stemmer has changed since.
+    private(set) var peakFrequency: Double?
 
     public init(of schema: IndexSchema) {
         fields = Array(repeating: Field(), count: schema.fields.count)
@@ -96,6 +102,7 @@ public struct Row: Sendable {
                 }
                 fields[index] = field
             }
+            peakFrequency = reader.isAtEnd ? nil : Double(try reader.readVarint())
         } catch {
             state = .unreadable
             for index in fields.indices { fields[index] = Field(flags: .uncertain) }
@@ -118,18 +125,6 @@ public struct Row: Sendable {
             if body(number) { return true }
         }
         return false
-    }
-
-    /// The terms in all text fields.
-    public func length(_ schema: IndexSchema) -> Int {
-        var count = 0
-        for field in fields.indices where schema.fields[field].isText {
-            _ = containsTerm(in: field) { _ in
-                count += 1
-                return false
-            }
-        }
-        return count
     }
 }
 

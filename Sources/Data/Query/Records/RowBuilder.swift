@@ -19,7 +19,7 @@ extension IndexSchema {
         bytes.appendLittleEndian(contents.fingerprint)
         bytes.appendVarint(contents.deadlineMs ?? 0)
         for (index, field) in fields.enumerated() {
-            var value = FieldValue(field, tokenizer)
+            var value = FieldValue(field, self, isStored: key != nil)
             value.read(contents, sharers: indefiniteCount)
             if contents.uncertainFields >> index & 1 == 1 { value.flags.insert(.uncertain) }
             if injected(.indexesIncrementsByValue) { value.flags.remove(.uncertain) }
@@ -35,7 +35,8 @@ extension IndexSchema {
 
 /// One field of a row that is being made.
 private struct FieldValue {
-    /// Larger values cannot be indexed: the shard's loop would take too long to split them.
+    /// The shard's loop would take too long to split a larger value. A query that is about one reads
+    /// the key, and in the first format it leaves the key out.
     private static let sizeMax = 1 << 20
     /// A field with more gets no postings, and is a candidate of every query that it drives.
     private static let termsMax = 10_000
@@ -44,14 +45,24 @@ private struct FieldValue {
 
     private let field: IndexField
     private let tokenizer: Tokenizer
+    private let format: IndexSchema.Format
+    private let isStored: Bool
     var flags: Row.Flags = []
     private var deadlineMs: UInt64?
     private var sortKey: [UInt8] = []
     private var values: [UInt8] = []
     private var termCount = 0
 
-    init(_ field: IndexField, _ tokenizer: Tokenizer) {
-        (self.field, self.tokenizer) = (field, tokenizer)
+    init(_ field: IndexField, _ schema: IndexSchema, isStored: Bool) {
+        (self.field, tokenizer, format) = (field, schema.tokenizer, schema.format)
+        self.isStored = isStored
+    }
+
+    /// Returns false if the field cannot have values of this size.
+    private mutating func admit(size: Int) -> Bool {
+        guard size > Self.sizeMax else { return true }
+        if isStored { flags.formUnion([.omitted, .uncertain]) }
+        return format > .first && !field.hasNumbers && field.vectorFormat == nil
     }
 
     mutating func read(_ contents: KeyContents, sharers: Int) {
@@ -62,7 +73,7 @@ private struct FieldValue {
                 contents.matches(of: path, sharers: sharers).map { add($0, of: document) } ?? false
         } else if let stored = contents.field(named: field.identifier) {
             deadlineMs = stored.deadlineMs
-            isValid = stored.value.count <= Self.sizeMax && add(stored.value)
+            isValid = admit(size: stored.value.count) && add(stored.value)
         }
         if !isValid { flags = .invalid }
         if isValid, termCount > Self.termsMax { flags.insert(.uncertain) }
@@ -96,6 +107,8 @@ private struct FieldValue {
         case .vector(let format):
             flags.insert(.present)
             return format.floats(in: text) != nil
+        case .tag where flags.contains(.omitted), .text where flags.contains(.omitted):
+            noteFirst(text)
         case .tag(let separator):
             noteFirst(text)
             let parts = separator.map {
@@ -108,14 +121,17 @@ private struct FieldValue {
         case .text:
             if flags.contains(.present) { add(term: []) }
             noteFirst(text)
-            tokenizer.forEachTerm(in: text) { add(term: $0) }
+            tokenizer.forEachTerm(in: text, format) { add(term: $0) }
+            if text.isEmpty, field.has(.indexEmpty), format > .first {
+                add(term: Tokenizer.emptyText)
+            }
         }
         return true
     }
 
     /// Adds what a path has matched. An array stands for its elements, and null for nothing.
     private mutating func add(_ matches: [Range<Int>], of document: JSONText) -> Bool {
-        guard matches.reduce(0, { $0 + $1.count }) <= Self.sizeMax else { return false }
+        guard admit(size: matches.reduce(0) { $0 + $1.count }) else { return false }
         if let format = field.vectorFormat {
             let count = document.forEachVector(in: matches, format) { _ in }
             if count != 0 { flags.insert(.present) }

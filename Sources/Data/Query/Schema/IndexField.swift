@@ -9,7 +9,6 @@ public struct IndexField: Sendable {
         case tag(separator: UInt8?)
         case numeric
         case geo
-
         case text(weight: Double)
         case vector(VectorFormat)
     }
@@ -41,6 +40,12 @@ public struct IndexField: Sendable {
 
     var isText: Bool { if case .text = kind { true } else { false } }
 
+    /// What one of its words counts in a score. Redis rounds the weight down, and gives a stem a fifth.
+    func frequency(isInflection: Bool) -> Double {
+        guard case .text(let weight) = kind else { return 1 }
+        return min(max((isInflection ? weight / 5 : weight).rounded(.down), 1), Double(UInt32.max))
+    }
+
     var vectorFormat: VectorFormat? { if case .vector(let format) = kind { format } else { nil } }
 
     /// Whether its row and postings have numbers in place of terms.
@@ -52,7 +57,7 @@ public struct IndexField: Sendable {
     }
 
     /// The type that nodes below feature level 6 do not know, if it has one.
-    public var sixthLevelType: String? {
+    var sixthLevelType: String? {
         if case .geo = kind { return typeName }
         return vectorFormat.flatMap { $0.element == .float32 ? nil : $0.element.rawValue }
     }
@@ -80,7 +85,9 @@ public struct IndexField: Sendable {
         case "vector": kind = .vector(try VectorFormat(from: &reader))
         case "geo": kind = .geo
         case "geoshape": throw .unsupported("the field type \(reader.name)")
-        default: throw QueryError("field '\(name.shown)' needs TAG, NUMERIC, GEO, TEXT or VECTOR")
+        case _ where reader.name.isEmpty:
+            throw QueryError("Field `\(name.shown)` does not have a type")
+        default: throw QueryError("Invalid field type for field `\(name.shown)`")
         }
         while try readOption(&reader) {}
     }
@@ -97,7 +104,10 @@ public struct IndexField: Sendable {
             kind = .text(weight: try reader.number())
         } else if case .tag = kind, !isName, reader.skip("separator") {
             let separator = try reader.value()
-            guard separator.count == 1 else { throw QueryError("SEPARATOR takes one character") }
+            guard separator.count == 1 else {
+                throw QueryError(
+                    "Tag separator must be a single character. Got `\(separator.shown)`")
+            }
             kind = .tag(separator: separator[0])
         } else if reader.skip("phonetic") {
             throw .unsupported("PHONETIC")
@@ -120,7 +130,10 @@ public struct IndexField: Sendable {
         case .text(let weight): items += [.bulk("WEIGHT"), .double(weight)]
         case .vector(let format): items += format.description
         }
-        let names = Flag.allCases.filter(has).map { Reply.bulk($0.rawValue) }
+        let keepsValue = has(.sortable) && (typeName == "NUMERIC" || has(.caseSensitive))
+        let names = Flag.allCases.filter { has($0) || $0 == .unnormalized && keepsValue }.map {
+            Reply.bulk($0.rawValue)
+        }
         return version == .two
             ? .array(items + names) : .map(items + [.bulk("flags"), .array(names)])
     }

@@ -6,6 +6,16 @@ public import MartletRESP
 /// The topology stores the arguments, and every release parses them again. So what is accepted here
 /// must stay accepted, and give the same records.
 public struct IndexSchema: Sendable {
+    /// The rules by which its records are made.
+    enum Format: Comparable {
+        case first
+        /// From feature level 6 on. Control characters end no word, an empty text has a term, and a
+        /// large text or tag does not leave its key out.
+        case second
+    }
+
+    /// The option that chooses the second format.
+    public static let formatOption = Array("martlet.format2".utf8)
     static let fieldsMax = 64
     /// Each store of a key compares it with all of them.
     private static let prefixesMax = 64
@@ -13,6 +23,10 @@ public struct IndexSchema: Sendable {
     public private(set) var isJSON = false
     public private(set) var prefixes: [[UInt8]] = [[]]
     public private(set) var fields: [IndexField] = []
+    private(set) var textFields: [Int] = []
+    private(set) var format = Format.first
+    /// What nodes below feature level 6 would refuse, if anything.
+    public private(set) var sixthLevelFeature: String?
     /// Multiplies the score of each match.
     private(set) var score = 1.0
     private(set) var tokenizer = Tokenizer.english
@@ -28,9 +42,10 @@ public struct IndexSchema: Sendable {
     public init(_ arguments: [[UInt8]]) throws(QueryError) {
         var reader = ArgumentReader(arguments[...])
         while !reader.skip("schema") {
-            guard !reader.isAtEnd else { throw QueryError("FT.CREATE needs SCHEMA and its fields") }
+            guard !reader.isAtEnd else { throw QueryError("No schema found") }
             try readOption(&reader)
         }
+        guard !reader.isAtEnd else { throw QueryError("Fields arguments are missing") }
         repeat {
             let field = try IndexField(from: &reader, isJSON: isJSON)
             guard index(ofField: field.name) == nil else {
@@ -41,6 +56,10 @@ public struct IndexSchema: Sendable {
             }
             fields.append(field)
         } while !reader.isAtEnd
+        textFields = fields.indices.filter { fields[$0].isText }
+        if let type = fields.compactMap(\.sixthLevelType).first {
+            sixthLevelFeature = "a \(type) field"
+        }
         indefiniteCount = fields.count { $0.path?.isDefinite == false }
         sources = isJSON ? fields.compactMap(\.path).members : fields.map(\.identifier).distinct
     }
@@ -63,10 +82,12 @@ public struct IndexSchema: Sendable {
             (stopWords, tokenizer) = (words, Tokenizer(stopWords: words))
         case "nooffsets", "nohl", "nofields", "nofreqs", "maxtextfields":
             options.append(reader.name)
-        case "filter", "language_field", "score_field", "payload_field", "temporary",
-            "skipinitialscan", "indexall":
+        // Whether a key was written before the index is nothing that replicas could agree on.
+        case "skipinitialscan": sixthLevelFeature = reader.name
+        case Keyword(Self.formatOption): (format, sixthLevelFeature) = (.second, reader.name)
+        case "filter", "language_field", "score_field", "payload_field", "temporary", "indexall":
             throw .unsupported(reader.name)
-        default: throw QueryError("unknown option '\(reader.name)' of FT.CREATE")
+        default: throw QueryError("Unknown argument `\(reader.name)`")
         }
     }
 

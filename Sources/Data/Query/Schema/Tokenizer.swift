@@ -9,6 +9,9 @@ struct Tokenizer: Sendable {
             then there these they this to was will with
             """.split(whereSeparator: \.isWhitespace).map { Array($0.utf8) })
 
+    /// The term of an empty text in a field with `INDEXEMPTY`.
+    static let emptyText: [UInt8] = [0]
+
     /// Looked up and never iterated.
     private let stopWords: Set<[UInt8]>
     private let stopWordSizeMax: Int
@@ -43,8 +46,22 @@ struct Tokenizer: Sendable {
         term.count <= stopWordSizeMax && stopWords.contains(term)
     }
 
+    /// The words between a query's quotes, with their escapes.
+    static func words(ofPhrase text: ArraySlice<UInt8>) -> [ArraySlice<UInt8>] {
+        var isEscaped = false
+        return text.split { byte in
+            defer { isEscaped = !isEscaped && byte == UInt8(ascii: "\\") }
+            return !isEscaped && !isInWord(byte) && !isControl(byte) && !"$\\".utf8.contains(byte)
+        }
+    }
+
+    /// Redis drops these, so even a line break does not end a word.
+    private static func isControl(_ byte: UInt8) -> Bool {
+        byte < 0x20 && byte != 0x09 || byte == 0x7F
+    }
+
     /// Visits the terms in lower case, without the stop words.
-    func forEachTerm(in text: [UInt8], _ body: ([UInt8]) -> Void) {
+    func forEachTerm(in text: [UInt8], _ format: IndexSchema.Format, _ body: ([UInt8]) -> Void) {
         var (term, allBits, isEscaped): ([UInt8], UInt8, Bool) = ([], 0, false)
         func endTerm() {
             guard !term.isEmpty else { return }
@@ -54,7 +71,10 @@ struct Tokenizer: Sendable {
             allBits = 0
         }
         for byte in text {
-            if isEscaped || Self.isInWord(byte) {
+            if format > .first, Self.isControl(byte) || isEscaped && byte == 0x09 {
+                guard byte != 0 else { break }
+                isEscaped = false
+            } else if isEscaped || Self.isInWord(byte) {
                 term.append(Self.lowercased(byte))
                 (allBits, isEscaped) = (allBits | byte, false)
             } else if byte == UInt8(ascii: "\\") {

@@ -5,17 +5,18 @@
 /// 1, and only the first in later ones.
 enum Binding {
     case alternative, negation, option, group, quote, field, word, stopWord, number, pattern
+    case attributes
     /// The rules for a field's text, and for two clauses side by side.
     case scope, conjunction
 
     /// From the weakest up.
     private static let firstOrder: [[Binding]] = [
         [.option], [.quote], [.negation], [.number], [.stopWord], [.word], [.pattern], [.group],
-        [.field, .scope], [.conjunction], [.alternative],
+        [.field, .scope], [.conjunction], [.alternative], [.attributes],
     ]
     private static let laterOrder: [[Binding]] = [
         [.alternative], [.field], [.quote, .word, .stopWord, .group], [.option, .negation],
-        [.scope], [.number, .pattern], [.conjunction],
+        [.conjunction], [.attributes], [.scope], [.number, .pattern],
     ]
 
     func strength(inDialect dialect: Int) -> Int {

@@ -4,110 +4,124 @@ internal import MartletRESP
 
 /// Clauses that name their fields: tags, numbers, places and vectors.
 extension QueryParser {
-    /// Reads the name after an `@`.
-    mutating func readField() throws(QueryError) -> Int {
-        let (start, name) = (scanner.offset, readWord())
-        guard let field = schema.index(ofField: name) else {
-            throw QueryError("Unknown field at offset \(start - 1) near \(name.shown)")
-        }
-        return field
+    /// The tags of a longer list share one term, so that they are sampled together.
+    private static let scoredTagsMax = 16
+
+    /// Nil if the index has no such field.
+    mutating func readField() throws(QueryError) -> Int? {
+        guard token.kind == .field else { throw failure("expected a field") }
+        return schema.index(ofField: take().text.unescaped)
     }
 
-    /// - Parameter outer: the text fields that enclosing clauses allow.
-    mutating func readFieldClause(within outer: [Int]) throws(QueryError) -> Predicate? {
-        var fields: [Int] = []
-        repeat { fields.append(try readField()) } while scanner.skip("|")
-        let field = schema.fields[fields[0]]
-        if case .numeric = field.kind, let comparison = try readComparison(of: fields[0]) {
-            return comparison
-        }
+    /// The field, unless it has another type.
+    private func fields(_ field: Int?, ofType type: String) -> [Int] {
+        field.flatMap { schema.fields[$0].typeName == type ? [$0] : nil } ?? []
+    }
+
+    mutating func readFieldClause() throws(QueryError) -> Predicate? {
+        var named = [try readField()]
+        if let comparison = try readComparison(of: named[0]) { return comparison }
+        while skip("|") { named.append(schema.index(ofField: try readValue("a field").unescaped)) }
         try require(":")
-        guard !fields.allSatisfy({ schema.fields[$0].isText }) else {
-            scanner.skipSpace()
-            if isAt("{") || isAt("[") { throw failure("'\(field.name.shown)' is a TEXT field") }
-            return try readExpression(after: .scope, in: outer.filter(fields.contains))
+        let opening = token.isSymbol("-") ? peek(1) : token
+        guard named.count == 1, opening.isSymbol("{") || opening.isSymbol("[") else {
+            let outer = scope
+            defer { scope = outer }
+            scope = (outer ?? schema.textFields).filter(named.contains)
+            var text = try readExpression(after: .scope)
+            text?.isClosed = true
+            return text
         }
-        guard fields.count == 1 else { throw failure("only TEXT fields can be joined with '|'") }
         let isNegated = skip("-")
-        let opening = if case .tag = field.kind { "{" } else { "[" }
-        guard skip(opening) else {
-            throw failure(
-                "expected '\(opening)': '\(field.name.shown)' is a \(field.typeName) field")
-        }
         let clause =
-            switch field.kind {
-            case .tag: try readTags(of: fields[0])
-            case .vector: try readVectorRange(of: fields[0])
-            case .geo: try readCircle(of: fields[0])
-            case .numeric, .text: try readRange(of: fields[0])
-            }
-        return isNegated ? .not(clause) : clause
+            take().isSymbol("{") ? try readTags(of: named[0]) : try readBrackets(of: named[0])
+        return isNegated ? Predicate(.not, [clause]) : clause
     }
 
     // MARK: Tags
 
-    private mutating func readTags(of field: Int) throws(QueryError) -> Predicate {
-        let keepsCase = schema.fields[field].has(.caseSensitive)
-        var (tags, alternatives) = ([[UInt8]](), [Predicate]())
+    private mutating func readTags(of field: Int?) throws(QueryError) -> Predicate {
+        let fields = fields(field, ofType: "TAG")
+        let keepsCase = fields.contains { schema.fields[$0].has(.caseSensitive) }
+        var (tags, list) = ([[UInt8]](), Predicate(.any))
         repeat {
-            scanner.skipSpace()
-            if let parts = try readWildcards(lowercased: !keepsCase) {
-                alternatives.append(try add(parts, in: [field]))
-                continue
-            }
-            let before: [TermPattern.Part] = scanner.skip("*") ? [.anyBytes] : []
-            let given = try readTag()
-            let tag = keepsCase ? given : Tokenizer.lowercased(given[...])
-            let after: [TermPattern.Part] = scanner.skip("*") ? [.anyBytes] : []
-            if before.isEmpty, after.isEmpty {
-                tags.append(tag)
+            if token.isPattern, peek(1).isSymbol("|") || peek(1).isSymbol("}") {
+                list.parts.append(try readPattern(in: fields, keepsCase: keepsCase))
             } else {
-                alternatives.append(try add(before + tag.map { .byte($0) } + after, in: [field]))
+                let tag = try readTag()
+                tags.append(keepsCase ? tag : Tokenizer.lowercased(tag[...]))
             }
-        } while skip("|")
-        try require("}")
+        } while try skipTagSeparator()
+        if tags.contains([]), fields.contains(where: { !schema.fields[$0].has(.indexEmpty) }) {
+            throw .emptyValue
+        }
         if !tags.isEmpty {
             tags.sort { $0.lexicographicallyPrecedes($1) }
-            alternatives.append(try add(.oneOf(tags), in: [field]))
+            let scored = tags.count <= Self.scoredTagsMax ? tags.map { [$0] } : [tags]
+            let parts = scored.map { addTerm(.oneOf($0), in: fields) }
+            list.parts.append(try addLeaf(.oneOf(tags), in: fields, parts))
         }
-        return alternatives.count == 1 ? alternatives[0] : .any(alternatives)
+        list.isClosed = true
+        return list.parts.count == 1 ? list.parts[0] : list
     }
 
+    /// In dialect 1 a list goes on after its brace: `@t:{a} | b` has two tags.
+    private mutating func skipTagSeparator() throws(QueryError) -> Bool {
+        if skip("|") { return true }
+        guard options.dialect == 1 else {
+            try require("}")
+            return false
+        }
+        while skip("}") {}
+        return [.word, .number].contains(peek(1).kind) && skip("|")
+    }
+
+    /// Redis joins several words with spaces, in lower case, and from the third on without the stop
+    /// words. It refuses other tokens among them, and such a tag is taken as it is written.
     private mutating func readTag() throws(QueryError) -> [UInt8] {
-        if let value = try readTextParameter() { return value }
-        var rest: ArraySlice<UInt8>
-        if isAtQuote {
-            rest = try readQuoted()[...]
-        } else {
-            let start = scanner.offset
-            var end = start
-            while let byte = scanner.next, !"|}*".utf8.contains(byte) {
-                scanner.offset = min(scanner.offset + (isAt("\\") ? 2 : 1), scanner.bytes.count)
-                if byte != UInt8(ascii: " ") { end = scanner.offset }
-            }
-            guard end > start else { throw failure("expected a tag") }
-            rest = scanner.bytes[start..<end]
+        func isWord(_ token: Token) -> Bool {
+            [.word, .number, .quoted, .parameter].contains(token.kind) && !token.isPattern
         }
-        var tag: [UInt8] = []
-        while let byte = rest.popFirst() {
-            tag.append(byte == UInt8(ascii: "\\") ? rest.popFirst() ?? byte : byte)
+        var count = 0
+        while peek(count).kind != .end, !["|", "}", "{"].contains(where: peek(count).isSymbol) {
+            count += 1
         }
-        return tag
+        guard count > 0 else { throw failure("expected a tag") }
+        guard (0..<count).allSatisfy({ isWord(peek($0)) }) else {
+            guard !(0..<count).contains(where: { peek($0).isPattern || peek($0).isSymbol("*") }),
+                peek(count).kind != .end
+            else { throw failure("expected a tag, with its punctuation escaped") }
+            let start = peek(-1).range.upperBound
+            for _ in 0..<count { _ = take() }
+            return query[start..<token.range.lowerBound].trimmed.unescaped
+        }
+        guard count > 1 else { return try readValue("a tag").unescaped }
+        var words: [[UInt8]] = []
+        for place in 0..<count {
+            let (isSkipped, word) = (place > 1 && isStopWord(token), try readValue("a tag"))
+            if !isSkipped { words.append(Tokenizer.lowercased(word.unescaped[...])) }
+        }
+        return Array(words.joined(separator: " ".utf8))
     }
 
-    // MARK: Numbers
+    // MARK: Numbers and places
 
-    private mutating func readRange(of field: Int) throws(QueryError) -> Predicate {
+    typealias Bound = (isExclusive: Bool, value: Double)
+
+    /// One or two bounds, `longitude latitude radius unit`, or a range of vectors.
+    private mutating func readBrackets(of field: Int?) throws(QueryError) -> Predicate {
+        guard token.kind != .word else { return try readVectorRange(of: field) }
         let low = (isExclusive: skip("("), value: try readNumber())
-        guard !skip("]") else { return try add(from: low, to: low, in: field) }
-        _ = skip(",")
+        guard low.isExclusive || !skip("]") else { return try add(from: low, to: low, in: field) }
         let high = (isExclusive: skip("("), value: try readNumber())
+        guard !skip("]") else { return try add(from: low, to: high, in: field) }
+        let (radius, unit) = (try readNumber(), try readValue("a unit"))
         try require("]")
-        return try add(from: low, to: high, in: field)
+        return try addCircle(at: (low.value, high.value), radius, unit, in: field)
     }
 
     /// `@n >= 5`; nil if no operator is next.
-    private mutating func readComparison(of field: Int) throws(QueryError) -> Predicate? {
+    private mutating func readComparison(of field: Int?) throws(QueryError) -> Predicate? {
         guard let sign = ["==", "!=", "<=", ">=", "<", ">"].first(where: { skip($0) }) else {
             return nil
         }
@@ -115,96 +129,107 @@ extension QueryParser {
         let range = try add(
             from: sign.first == "<" ? (false, -.infinity) : bound,
             to: sign.first == ">" ? (false, .infinity) : bound, in: field)
-        return sign == "!=" ? .not(range) : range
+        return sign == "!=" ? Predicate(.not, [range]) : range
     }
 
-    typealias Bound = (isExclusive: Bool, value: Double)
-
-    mutating func add(from low: Bound, to high: Bound, in field: Int) throws(QueryError)
+    mutating func add(from low: Bound, to high: Bound, in field: Int?) throws(QueryError)
         -> Predicate
     {
         let first = low.value.ordered + (low.isExclusive ? 1 : 0)
         let last = high.value.ordered - (high.isExclusive ? 1 : 0)
-        return first <= last ? try add(.numbers(first...last), in: [field]) : .nothing
+        guard first <= last else { return Predicate(.nothing) }
+        return try addLeaf(.numbers(first...last), in: fields(field, ofType: "NUMERIC"))
     }
 
     private mutating func readNumber() throws(QueryError) -> Double {
-        scanner.skipSpace()
-        let (start, sign) = (scanner.offset, isAt("-$") && scanner.skip("-") ? -1.0 : 1)
-        guard let number = Double(text: try readValue()) else {
-            scanner.offset = start
-            throw failure("expected a number")
+        var sign = 1.0
+        while skip("-") { sign = -sign }
+        guard [.number, .parameter].contains(token.kind) else { throw failure("expected a number") }
+        let (name, text) = (token.text, try readValue("a number"))
+        // Redis ignores a parenthesis in a parameter.
+        guard let number = Double(text: text.drop { $0 == UInt8(ascii: "(") }) else {
+            throw QueryError(
+                "Invalid numeric value (\(text.shown)) for parameter `\(name.shown)`")
         }
         return sign * number
     }
 
-    /// A parameter's value, or all up to the next space or bracket.
-    private mutating func readValue() throws(QueryError) -> [UInt8] {
-        if let value = try readParameter() { return value }
-        let value = scanner.bytes[scanner.offset...].prefix { !" \t\r\n,;|()]}".utf8.contains($0) }
-        scanner.offset = value.endIndex
-        return Array(value)
-    }
-
-    // MARK: Places
-
-    /// `[longitude latitude radius unit]`.
-    private mutating func readCircle(of field: Int) throws(QueryError) -> Predicate {
-        let (longitude, latitude, radius) = (try readNumber(), try readNumber(), try readNumber())
-        scanner.skipSpace()
-        guard let unit = GeoUnit(rawValue: try readValue().shown.lowercased()) else {
+    mutating func addCircle(
+        at place: (longitude: Double, latitude: Double), _ radius: Double,
+        _ unit: ArraySlice<UInt8>, in field: Int?
+    ) throws(QueryError) -> Predicate {
+        guard let unit = GeoUnit(rawValue: unit.shown.lowercased()) else {
             throw QueryError("Invalid GeoFilter unit")
         }
-        guard let center = GeoPoint(longitude: longitude, latitude: latitude) else {
+        guard let center = GeoPoint(longitude: place.longitude, latitude: place.latitude) else {
             throw QueryError("Invalid GeoFilter lat/lon")
         }
         guard radius > 0 else { throw QueryError("Invalid GeoFilter radius") }
-        try require("]")
         let area = GeoArea(center: center, shape: .circle(radius: radius * unit.meters))
-        return try add(.area(area), in: [field])
+        return try addLeaf(.area(area), in: fields(field, ofType: "GEO"))
     }
 
     // MARK: Vectors
 
-    /// `[KNN count @field $vector [AS name]]`, after the filter.
-    mutating func readNearest() throws(QueryError) {
-        try require("[")
-        guard readKeyword() == "knn" else { throw failure("expected KNN") }
-        guard let count = Int64(decimal: try readValue()),
-            0...Int64(SearchRequest.passCountMax) ~= count
-        else { throw failure("KNN takes a count from 0 to \(SearchRequest.passCountMax)") }
-        try require("@")
-        let field = try readField()
-        try readVector(of: field)
-        vector?.count = Int(count)
-        vector?.distanceName = Array("__".utf8) + schema.fields[field].name + "_score".utf8
-        while !skip("]") {
-            let option = readKeyword()
-            try setVectorOption(option == "as" ? "distance_as" : option, to: readValue())
-        }
-        try readAttributes(ofLeavesFrom: leaves.count)
+    private mutating func skip(keyword: Keyword) -> Bool {
+        token.kind == .word && Keyword(Array(token.text)) == keyword && take().kind == .word
     }
 
-    private mutating func readVectorRange(of field: Int) throws(QueryError) -> Predicate {
-        guard readKeyword() == "vector_range" else { throw failure("expected VECTOR_RANGE") }
+    /// `[KNN count @field $vector [AS name]]`, after its filter.
+    mutating func readNearest(among filter: Predicate?) throws(QueryError) -> Predicate? {
+        try require("[")
+        guard skip(keyword: "knn") else { throw failure("Expecting Vector Similarity command") }
+        let (name, text) = (token.text, try readValue("a count"))
+        guard let count = Int(text.shown), count >= 0 else {
+            throw failure("Invalid numeric value (\(text.shown)) for parameter `\(name.shown)`")
+        }
+        guard count <= SearchRequest.passCountMax else {
+            throw .unsupported("KNN for more than \(SearchRequest.passCountMax) vectors")
+        }
+        let fieldName = token.text.unescaped
+        try readVector(of: try readField())
+        vector?.count = count
+        vector?.distanceName = Array("__".utf8) + fieldName + "_score".utf8
+        while !skip("]") {
+            guard token.kind == .word else { throw failure("expected an option or ']'") }
+            let (option, value) = (take().text, try readValue("a value"))
+            guard setVectorOption(option, to: value) else {
+                throw QueryError("Error parsing vector similarity parameters: Invalid option")
+            }
+        }
+        var filter: Predicate? = filter ?? Predicate(.everything)
+        if binding == .attributes { try readAttributes(of: &filter, isNearest: true) }
+        return filter
+    }
+
+    private mutating func readVectorRange(of field: Int?) throws(QueryError) -> Predicate {
+        guard skip(keyword: "vector_range") else {
+            throw peek(1).kind == .parameter
+                ? .unsupported("GEOSHAPE") : failure("expected a number or VECTOR_RANGE")
+        }
         let radius = try readNumber()
-        guard radius >= 0 else { throw failure("the radius is negative") }
+        guard radius >= 0 else {
+            throw QueryError(
+                "Error parsing vector similarity query: negative radius (\(radius)) given in a range query"
+            )
+        }
         try readVector(of: field)
         vector?.radius = Float(radius)
         try require("]")
-        return .isNear
+        return Predicate(.isNear)
     }
 
-    private mutating func readVector(of field: Int) throws(QueryError) {
+    private mutating func readVector(of field: Int?) throws(QueryError) {
         guard vector == nil else { throw .unsupported("more than one vector clause in a query") }
-        guard let format = schema.fields[field].vectorFormat else {
-            throw failure("'\(schema.fields[field].name.shown)' is not a VECTOR field")
+        guard let field, let format = schema.fields[field].vectorFormat else {
+            throw failure("the field is not a VECTOR field of the index")
         }
-        guard let bytes = try readParameter() else { throw failure("expected a parameter") }
+        guard token.kind == .parameter else { throw failure("expected a parameter") }
+        let bytes = Array(try readValue("a parameter"))
         guard bytes.count == format.size else {
             throw QueryError(
-                "the query vector has \(bytes.count) bytes, but the field needs \(format.size)"
-            )
+                "Error parsing vector similarity query: query vector blob size (\(bytes.count)) "
+                    + "does not match index's expected size (\(format.size)).")
         }
         guard let floats = format.floats(in: bytes) else {
             throw QueryError("the query vector is not finite")
@@ -212,47 +237,14 @@ extension QueryParser {
         vector = VectorClause(field: field, floats, format.metric)
     }
 
-    /// `yield_distance_as` is too long for a keyword.
-    private mutating func readKeyword() -> Keyword {
-        scanner.skipSpace()
-        let word = Tokenizer.lowercased(readWord()[...])
-        return word.elementsEqual("yield_distance_as".utf8) ? "distance_as" : Keyword(word)
-    }
-
-    private mutating func setVectorOption(_ option: Keyword, to value: [UInt8]) throws(QueryError) {
-        guard vector != nil, !value.isEmpty else {
-            throw failure("expected an option and its value")
-        }
-        switch option {
-        case "distance_as": vector?.distanceName = value
+    /// Returns false for an unknown option.
+    mutating func setVectorOption(_ name: ArraySlice<UInt8>, to value: ArraySlice<UInt8>) -> Bool {
+        switch name.shown.lowercased() {
+        case "as", "yield_distance_as": vector?.distanceName = Array(value)
         // They tune approximate search.
         case "ef_runtime", "epsilon", "hybrid_policy", "batch_size", "shard_k_ratio": break
-        default: throw failure("unknown option")
+        default: return false
         }
-    }
-
-    // MARK: Attributes
-
-    /// `=>{$name: value; …}`, if that is next.
-    mutating func readAttributes(ofLeavesFrom firstLeaf: Int) throws(QueryError) {
-        let start = scanner.offset
-        guard skip("=>"), skip("{") else { return scanner.offset = start }
-        repeat {
-            if skip("}") { return }
-            try require("$")
-            let name = readKeyword()
-            try require(":")
-            switch name {
-            case "weight":
-                let weight = try readNumber()
-                guard weight >= 0, weight.isFinite else { throw failure("invalid weight") }
-                weigh(from: firstLeaf, by: weight)
-            case "slop": throw .unsupported("$slop")
-            case "inorder": throw .unsupported("$inorder")
-            case "phonetic": throw .unsupported("$phonetic")
-            default: try setVectorOption(name, to: readValue())
-            }
-        } while skip(";")
-        try require("}")
+        return true
     }
 }

@@ -1,11 +1,12 @@
-internal import MartletEssentials
 internal import MartletKernels
 internal import MartletRESP
 
-/// Parses RediSearch's query language: operators, groups and text. `QueryParser+Fields.swift` has
-/// the clauses of the other field types.
+/// Parses RediSearch's query language: its operators, groups and attributes. The extensions have the
+/// clauses of text and of the other field types.
 ///
-/// A part that has only stop words is nil, and is left out of what contains it.
+/// A part that has only stop words is nil, and is left out of what contains it. A clause about a
+/// field that is missing, or has another type, matches nothing. Some queries that Redis refuses are
+/// accepted, such as the later dialects' clauses in dialect 1.
 struct QueryParser {
     /// The options of `FT.SEARCH` that affect the query.
     struct Options {
@@ -14,336 +15,251 @@ struct QueryParser {
         var dialect = 1
         var stems = true
         var skipsStopWords = true
-        /// The fields of a word that names none; nil for all text fields.
+        /// The text fields that words may be in; nil for all.
         var fields: [Int]?
+        var proximity = Proximity()
     }
 
-    private static let depthMax = 32
+    /// As in Redis.
+    private static let depthMax = 256
     /// Each is compared with each term of each candidate.
-    private static let leavesMax = 1024
-    static let patternSizeMax = 256
+    private static let (leavesMax, termsMax) = (1024, 4096)
     /// Of the values of parameters, each counted as often as it is used.
     private static let substitutedSizeMax = 1 << 20
-    /// Other punctuation separates words, as it does in a field's text.
-    private static let operators = Array("()|-~@\"*%$\\{}[]:".utf8)
 
     let schema: IndexSchema
     let options: Options
-    var scanner: JSONScanner
+    let query: [UInt8]
+    private let tokens: [Token]
+    private var place = 0
     private(set) var leaves: [Leaf] = []
+    private(set) var terms: [Leaf] = []
     var vector: VectorClause?
+    /// The text fields that all enclosing clauses name; nil if there is no such clause.
+    var scope: [Int]?
+    lazy var stemmer = Stemmer()
     private var depth = 0
     private var substitutedSize = 0
-    private var stemmer: Stemmer?
 
-    init(_ text: [UInt8], _ schema: IndexSchema, _ options: Options) {
-        (scanner, self.schema, self.options) = (JSONScanner(text), schema, options)
+    init(_ query: [UInt8], _ schema: IndexSchema, _ options: Options) {
+        (self.query, self.schema, self.options) = (query, schema, options)
+        tokens = QueryLexer.tokens(of: query, dialect: options.dialect)
     }
 
     mutating func parse() throws(QueryError) -> Predicate {
-        let fields = options.fields ?? schema.fields.indices.filter { schema.fields[$0].isText }
-        let predicate = try readExpression(in: fields)
-        if skip("=>") { try readNearest() }
-        skipSeparators()
-        guard scanner.next == nil else { throw failure("unexpected character") }
-        return predicate ?? .nothing
+        guard token.kind != .end else { return Predicate(.nothing) }
+        var predicate = try readExpression()
+        if skip("=>") { predicate = try readNearest(among: predicate) }
+        guard token.kind == .end else { throw failure("expected an operator or the end") }
+        return predicate ?? Predicate(.nothing)
     }
 
     // MARK: Tokens
 
+    var token: Token { tokens[place] }
+
+    func peek(_ distance: Int) -> Token { tokens[min(place + distance, tokens.count - 1)] }
+
+    mutating func take() -> Token {
+        defer { place = min(place + 1, tokens.count - 1) }
+        return token
+    }
+
+    mutating func skip(_ symbol: String) -> Bool { token.isSymbol(symbol) && take().kind != .end }
+
+    mutating func require(_ symbol: String) throws(QueryError) {
+        guard skip(symbol) else { throw failure("expected '\(symbol)'") }
+    }
+
     func failure(_ reason: String) -> QueryError {
-        let near = scanner.bytes[scanner.offset...].prefix(16)
-        let place = near.isEmpty ? "" : " near '\(near.shown)'"
-        return QueryError("Syntax error at offset \(scanner.offset)\(place): \(reason)")
+        let read = tokens.dropLast().prefix(place + 1)
+        let near = read.last { $0.kind != .symbol }?.text.shown ?? ""
+        return QueryError(
+            "Syntax error at offset \(read.last?.range.lowerBound ?? 0) near \(near): \(reason)")
     }
 
-    func isAt(_ token: String) -> Bool { scanner.bytes[scanner.offset...].starts(with: token.utf8) }
-
-    /// Skips white space, and then the token if it is next.
-    mutating func skip(_ token: String) -> Bool {
-        scanner.skipSpace()
-        return scanner.skip(word: token)
-    }
-
-    mutating func require(_ token: String) throws(QueryError) {
-        guard skip(token) else { throw failure("expected '\(token)'") }
-    }
-
-    private mutating func skipSeparators() {
-        while let byte = scanner.next, !Tokenizer.isInWord(byte), !Self.operators.contains(byte),
-            !isAt("=>"), !isAtQuote
-        {
-            scanner.offset += 1
+    /// The token's text, or the value of the parameter that it names.
+    mutating func value(of token: Token) throws(QueryError) -> ArraySlice<UInt8> {
+        let isParameter = token.kind == .wildcards && token.text.first == UInt8(ascii: "$")
+        guard token.kind == .parameter || isParameter else { return token.text }
+        let name = token.text.dropFirst(isParameter ? 1 : 0)
+        guard let value = options.parameters[Array(name)] else {
+            throw QueryError("No such parameter `\(name.shown)`")
         }
-    }
-
-    /// An apostrophe opens a quote only before a word, and if there is another.
-    var isAtQuote: Bool {
-        guard scanner.next == UInt8(ascii: "'") else { return scanner.next == UInt8(ascii: "\"") }
-        return !(scanner.bytes[..<scanner.offset].last.map(Tokenizer.isInWord) ?? false)
-            && scanner.bytes[(scanner.offset + 1)...].contains(UInt8(ascii: "'"))
-    }
-
-    var isAtWord: Bool { scanner.next.map(Tokenizer.isInWord) == true || isAt("\\") }
-
-    /// Without its escapes; empty if there is none.
-    mutating func readWord() -> [UInt8] {
-        var word: [UInt8] = []
-        while isAtWord {
-            _ = scanner.skip("\\")
-            guard let byte = scanner.next else { break }
-            word.append(byte)
-            scanner.offset += 1
-        }
-        return word
-    }
-
-    /// What is between two quotes, with its escapes.
-    mutating func readQuoted() throws(QueryError) -> [UInt8] {
-        let (quote, start) = (scanner.next, scanner.offset + 1)
-        scanner.offset = start
-        while scanner.next != quote {
-            _ = scanner.skip("\\")
-            guard scanner.next != nil else { throw failure("unterminated quote") }
-            scanner.offset += 1
-        }
-        scanner.offset += 1
-        return Array(scanner.bytes[start..<scanner.offset - 1])
-    }
-
-    /// The value of `$name`; nil if no parameter is next.
-    mutating func readParameter() throws(QueryError) -> [UInt8]? {
-        guard skip("$") else { return nil }
-        let name = readWord()
-        guard let value = try parameter(named: name) else {
-            throw QueryError("No such parameter `\(name.shown)` before offset \(scanner.offset)")
-        }
-        return value
-    }
-
-    /// The same for a word or a tag, which loses the backslashes before its punctuation and spaces.
-    mutating func readTextParameter() throws(QueryError) -> [UInt8]? {
-        guard var rest = try readParameter()?[...] else { return nil }
-        var text: [UInt8] = []
-        while let byte = rest.popFirst() {
-            let escapes =
-                byte == UInt8(ascii: "\\")
-                && rest.first.map { !Tokenizer.isInWord($0) || $0 == UInt8(ascii: "_") } == true
-            text.append(escapes ? rest.removeFirst() : byte)
-        }
-        return text
-    }
-
-    private mutating func parameter(named name: [UInt8]) throws(QueryError) -> [UInt8]? {
-        let value = options.parameters[name]
-        substitutedSize += value?.count ?? 0
+        substitutedSize += value.count
         guard substitutedSize <= Self.substitutedSizeMax else {
             throw failure("the parameters that it uses exceed \(Self.substitutedSizeMax) bytes")
         }
-        return value
+        return value[...]
+    }
+
+    /// A word, a number, a quotation or a parameter.
+    mutating func readValue(_ what: String) throws(QueryError) -> ArraySlice<UInt8> {
+        guard [.word, .number, .quoted, .parameter].contains(token.kind), !token.isPattern else {
+            throw failure("expected \(what)")
+        }
+        return try value(of: take())
+    }
+
+    func isStopWord(_ token: Token) -> Bool {
+        options.skipsStopWords && token.kind == .word
+            && schema.tokenizer.isStopWord(Tokenizer.lowercased(token.text))
     }
 
     // MARK: Operators
 
     /// Reads for as long as the next token binds more tightly than `rule`; with nil, up to the end
     /// of the group.
-    mutating func readExpression(after rule: Binding? = nil, in fields: [Int]) throws(QueryError)
-        -> Predicate?
-    {
+    mutating func readExpression(after rule: Binding? = nil) throws(QueryError) -> Predicate? {
+        depth += 1
+        defer { depth -= 1 }
+        guard depth <= Self.depthMax else { throw failure("it is nested too deeply") }
         let floor = rule?.strength(inDialect: options.dialect) ?? 0
-        var (parts, areAlternatives) = (try readOperand(in: fields).map { [$0] } ?? [], false)
-        var joined: Predicate? {
-            parts.count > 1 ? (areAlternatives ? .any(parts) : .all(parts)) : parts.first
-        }
-        while let token = peekBinding(), token.strength(inDialect: options.dialect) > floor {
-            let isAlternative = skip("|")
-            if isAlternative != areAlternatives {
-                (parts, areAlternatives) = (joined.map { [$0] } ?? [], isAlternative)
-            }
-            if let part = try readExpression(
-                after: isAlternative ? .alternative : .conjunction, in: fields)
-            {
-                parts.append(part)
+        var left = try readOperand()
+        while let next = binding, next.strength(inDialect: options.dialect) > floor {
+            if next == .attributes {
+                try readAttributes(of: &left)
+            } else if skip("|") {
+                join(&left, try readExpression(after: .alternative), as: .any)
+            } else {
+                join(&left, try readExpression(after: .conjunction), as: .all)
             }
         }
-        return joined
+        return left
     }
 
     /// Of the next token; nil at the end of a group.
-    private mutating func peekBinding() -> Binding? {
-        skipSeparators()
-        guard scanner.next != nil, !isAt(")"), !isAt("=>") else { return nil }
-        let start = scanner.offset
-        defer { scanner.offset = start }
-        if isAt("|") { return .alternative }
-        if isAt("@") || isAt("ismissing(") { return .field }
-        if isAt("(") { return .group }
-        if isAt("~") { return .option }
-        if isAtQuote { return .quote }
-        if readNumeral() != nil { return isAt("*") ? .pattern : .number }
-        if isAt("-") { return .negation }
-        guard isAtWord, !isAt("w'") else { return .pattern }
-        let word = Tokenizer.lowercased(readWord()[...])
-        return isAt("*") ? .pattern : schema.tokenizer.isStopWord(word) ? .stopWord : .word
+    var binding: Binding? {
+        guard !token.isPattern else { return .pattern }
+        switch token.kind {
+        case .end: return nil
+        case .field: return .field
+        case .quoted: return .quote
+        case .number: return .number
+        case .parameter, .wildcards: return .pattern
+        case .word: return isAtMissing ? .field : isStopWord(token) ? .stopWord : .word
+        case .symbol:
+            if token.isSymbol("=>") { return peek(1).isSymbol("{") ? .attributes : nil }
+            let all: KeyValuePairs<String, Binding> = [
+                "|": .alternative, "(": .group, "~": .option, "-": .negation, "%": .pattern,
+                "*": .pattern,
+            ]
+            return all.first { token.isSymbol($0.key) }?.value
+        }
     }
 
-    /// A number is one token with its sign, fraction and exponent, unless a longer word begins.
-    private mutating func readNumeral() -> [UInt8]? {
-        let start = scanner.offset
-        _ = readWord()
-        let wordEnd = exchange(&scanner.offset, with: start)
-        _ = scanner.skip("-")
-        var end = scanner.skipDigits() ? scanner.offset : start
-        for marks in [["."], ["e-", "E-", "e", "E"]] where end > start {
-            if marks.contains(where: { scanner.skip(word: $0) }), scanner.skipDigits() {
-                end = scanner.offset
+    private var isAtMissing: Bool {
+        token.kind == .word && Keyword(Array(token.text)) == "ismissing" && peek(1).isSymbol("(")
+    }
+
+    /// As in Redis, a group of the same kind takes the other operand, even if it has attributes.
+    /// That shows in scores and in the order of words.
+    func join(_ left: inout Predicate?, _ right: Predicate?, as kind: Predicate.Kind) {
+        guard var right else { return }
+        guard var group = left.take() else { return left = right }
+        if group.kind != kind || group.isClosed {
+            if right.kind == kind, !right.isClosed, options.dialect > 1 {
+                swap(&group, &right)
+            } else {
+                group = Predicate(kind, [group])
+                if kind == .all { group.proximity = options.proximity }
             }
-            scanner.offset = end
         }
-        scanner.offset = end >= wordEnd ? end : start
-        return scanner.offset > start ? Array(scanner.bytes[start..<end]) : nil
+        group.parts.append(right)
+        left = group
     }
 
-    private mutating func readOperand(in fields: [Int]) throws(QueryError) -> Predicate? {
-        depth += 1
-        defer { depth -= 1 }
-        guard depth <= Self.depthMax else {
-            throw failure("more than \(Self.depthMax) levels of nesting")
-        }
-        skipSeparators()
-        let firstLeaf = leaves.count
-        if peekBinding() == .negation, skip("-") {
-            defer { weigh(from: firstLeaf, by: 0) }
-            return try readExpression(after: .negation, in: fields).map(Predicate.not)
-        }
+    private mutating func readOperand() throws(QueryError) -> Predicate? {
+        if skip("-") { return try readExpression(after: .negation).map { Predicate(.not, [$0]) } }
         if skip("~") {
-            return try readExpression(after: .option, in: fields).map(Predicate.optional)
+            return try readExpression(after: .option).map { Predicate(.optional, [$0]) }
         }
-        let predicate: Predicate?
+        if skip("*") { return Predicate(.everything) }
         if skip("(") {
-            predicate = try readExpression(in: fields)
+            let group = try readExpression()
             try require(")")
-        } else if skip("@") {
-            predicate = try readFieldClause(within: fields)
-        } else if skip("ismissing(") {
-            try require("@")
-            predicate = .not(.hasField(try readField()))
-            try require(")")
-        } else {
-            predicate = try readText(in: fields)
+            return group
         }
-        try readAttributes(ofLeavesFrom: firstLeaf)
-        return predicate
+        if token.kind == .field { return try readFieldClause() }
+        guard isAtMissing else { return try readText() }
+        place += 2
+        let field = try readField()
+        try require(")")
+        return field.map { Predicate(.not, [Predicate(.hasField($0))]) } ?? Predicate(.nothing)
     }
 
-    mutating func weigh(from firstLeaf: Int, by factor: Double) {
-        for index in firstLeaf..<leaves.count { leaves[index].weight *= factor }
+    // MARK: Attributes
+
+    /// `=>{$name: value; …}`.
+    mutating func readAttributes(of predicate: inout Predicate?, isNearest: Bool = false)
+        throws(QueryError)
+    {
+        place += 2
+        while !skip("}") {
+            guard token.kind == .parameter else { throw failure("expected an attribute") }
+            let name = take().text
+            try require(":")
+            let value = try readValue("a value")
+            let invalid = QueryError("Invalid value (\(value.shown)) for `\(name.shown)`")
+            switch Keyword(Array(name)) {
+            case "weight":
+                guard let weight = Double(text: value), weight >= 0, weight.isFinite else {
+                    throw invalid
+                }
+                if !isNearest { weigh(&predicate, by: weight) }
+            case "slop":
+                guard let slop = Int(value.shown), slop >= -1 else { throw invalid }
+                predicate?.proximity?.slop = slop < 0 ? options.proximity.slop : slop
+            case "inorder":
+                let answers: [Keyword] = ["false", "0", "true", "1"]
+                guard let answer = answers.firstIndex(of: Keyword(Array(value))) else {
+                    throw invalid
+                }
+                predicate?.proximity?.isOrdered = answer > 1 || options.proximity.isOrdered
+            case "phonetic": throw .unsupported("$phonetic")
+            default:
+                guard vector != nil, !value.isEmpty, setVectorOption(name, to: value) else {
+                    throw QueryError("Invalid attribute \(name.shown)")
+                }
+            }
+            guard skip(";") || token.isSymbol("}") else { throw failure("expected ';' or '}'") }
+            while skip(";") {}
+        }
     }
 
-    mutating func add(_ test: Leaf.Test, in fields: [Int]) throws(QueryError) -> Predicate {
-        guard leaves.count < Self.leavesMax else {
+    /// The weight of a word is not that of its other forms.
+    private func weigh(_ predicate: inout Predicate?, by weight: Double) {
+        if case .leaf(let leaf) = predicate?.kind, case .word = leaves[leaf].test {
+            predicate?.parts[0].weight = weight
+        } else {
+            predicate?.weight = weight
+        }
+    }
+
+    // MARK: Leaves
+
+    /// - Parameter parts: its terms, for its score.
+    mutating func addLeaf(_ test: Leaf.Test, in fields: [Int], _ parts: [Predicate] = [])
+        throws(QueryError) -> Predicate
+    {
+        guard leaves.count < Self.leavesMax, terms.count <= Self.termsMax else {
             throw failure("a query has at most \(Self.leavesMax) terms and ranges")
         }
-        guard let first = fields.first else { return .nothing }
-        leaves.append(Leaf(fields: fields, test: test, weight: schema.fields[first].isText ? 1 : 0))
-        return .leaf(leaves.count - 1)
+        guard !fields.isEmpty else { return Predicate(.nothing) }
+        leaves.append(Leaf(fields: fields, test: test))
+        return Predicate(.leaf(leaves.count - 1), parts)
     }
 
-    // MARK: Text
-
-    /// In dialect 1, consecutive words are one operand. Only the first two can be numbers.
-    private mutating func readText(in fields: [Int]) throws(QueryError) -> Predicate? {
-        var (parts, count) = ([Predicate](), 0)
-        let isList = options.dialect == 1 && [.word, .number].contains(peekBinding())
-        repeat {
-            if let part = try readTerm(in: fields) { parts.append(part) }
-            count += 1
-        } while isList && (peekBinding() == .word || count == 1 && peekBinding() == .number)
-        return parts.count > 1 ? .all(parts) : parts.first
+    /// A word counts in all text fields, once it is in one of these.
+    mutating func addTerm(_ test: Leaf.Test, in fields: [Int]) -> Predicate {
+        guard let first = fields.first else { return Predicate(.nothing) }
+        let isText = schema.fields[first].isText
+        terms.append(Leaf(fields: isText ? schema.textFields : fields, test: test))
+        return Predicate(.term(terms.count - 1, fields: fields))
     }
 
-    /// `%word%`, with a sign on each side for each edit.
-    private mutating func readFuzzy(in fields: [Int]) throws(QueryError) -> Predicate {
-        var distance = 0
-        while distance < 3, skip("%") { distance += 1 }
-        let word = Tokenizer.lowercased((try readTextParameter() ?? readWord())[...])
-        guard (1...Self.patternSizeMax).contains(word.count) else {
-            throw failure("expected a term of at most \(Self.patternSizeMax) bytes")
-        }
-        for _ in 0..<distance { try require("%") }
-        return try add(.fuzzy(FuzzyTerm(word, distance: distance)), in: fields)
-    }
-
-    private mutating func readTerm(in fields: [Int]) throws(QueryError) -> Predicate? {
-        if isAt("%") { return try readFuzzy(in: fields) }
-        if let parts = try readWildcards(lowercased: true) { return try add(parts, in: fields) }
-        if isAtQuote { return try addPhrase(readQuoted(), in: fields) }
-        let isSuffix = scanner.skip("*")
-        if isSuffix, !isAtWord, !isAt("$") { return .everything }
-        let numeral = readNumeral()
-        guard numeral != nil || isAtWord || isAt("$") else { throw failure("expected a term") }
-        let word = Tokenizer.lowercased(
-            ((numeral == nil ? try readTextParameter() : numeral) ?? readWord())[...])
-        let isPrefix = scanner.skip("*")
-        guard !isPrefix, !isSuffix else {
-            return try add(
-                (isSuffix ? [.anyBytes] : []) + word.map { .byte($0) }
-                    + (isPrefix ? [.anyBytes] : []),
-                in: fields)
-        }
-        if word.isEmpty || options.skipsStopWords && schema.tokenizer.isStopWord(word) {
-            return nil
-        }
-        guard options.stems, word.count > 2, word.allSatisfy({ $0 &- UInt8(ascii: "a") < 26 })
-        else {
-            return try add(.oneOf([word]), in: fields)
-        }
-        let stemmer = stemmer ?? Stemmer()
-        self.stemmer = stemmer
-        return try add(.word(word, Stem(stemmer.stem(word[...]))), in: fields)
-    }
-
-    private mutating func addPhrase(_ text: [UInt8], in fields: [Int]) throws(QueryError)
-        -> Predicate?
-    {
-        guard !text.isEmpty else { throw .unsupported("searching for an empty text") }
-        var words: [[UInt8]] = []
-        schema.tokenizer.forEachTerm(in: text) { words.append($0) }
-        guard words.count <= Self.patternSizeMax else {
-            throw failure("a phrase has at most \(Self.patternSizeMax) words")
-        }
-        guard !words.isEmpty else { return nil }
-        return try add(words.count == 1 ? .oneOf(words) : .phrase(words), in: fields)
-    }
-
-    /// `w'a?b*'`; nil if that is not next.
-    mutating func readWildcards(lowercased: Bool) throws(QueryError) -> [TermPattern.Part]? {
-        guard isAt("w'") else { return nil }
-        scanner.offset += 1
-        var text = try readQuoted()
-        if text.first == UInt8(ascii: "$") {
-            text = try parameter(named: Array(text[1...])) ?? text
-        }
-        var (parts, rest) = (
-            [TermPattern.Part](), (lowercased ? Tokenizer.lowercased(text[...]) : text)[...]
-        )
-        while let byte = rest.popFirst() {
-            switch byte {
-            case UInt8(ascii: "*"): parts.append(.anyBytes)
-            case UInt8(ascii: "?"): parts.append(.anyCharacter)
-            case UInt8(ascii: "\\"): parts.append(.byte(rest.popFirst() ?? byte))
-            default: parts.append(.byte(byte))
-            }
-        }
-        return parts
-    }
-
-    /// A pattern that only ends with a wildcard takes time by its size, and others by its square.
-    mutating func add(_ parts: [TermPattern.Part], in fields: [Int]) throws(QueryError) -> Predicate
-    {
-        guard parts.count <= Self.patternSizeMax || !parts.dropLast().contains(.anyBytes) else {
-            throw failure("a pattern has at most \(Self.patternSizeMax) bytes")
-        }
-        return try add(.pattern(TermPattern(parts: parts)), in: fields)
+    /// A leaf that is its own only term.
+    mutating func add(_ test: Leaf.Test, in fields: [Int]) throws(QueryError) -> Predicate {
+        try addLeaf(test, in: fields, [addTerm(test, in: fields)])
     }
 }

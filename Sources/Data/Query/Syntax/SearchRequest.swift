@@ -37,8 +37,13 @@ public struct SearchRequest: Sendable {
     )
 
     public let schema: IndexSchema
-    public private(set) var predicate = Predicate.nothing
+    public private(set) var predicate = Predicate(.nothing)
     public private(set) var leaves: [Leaf] = []
+    /// The words and tags whose frequencies and positions matter.
+    public private(set) var terms: [Leaf] = []
+    private(set) var scorer = Scorer.tfidf
+    /// An option that nodes below feature level 6 would refuse, if it has one.
+    public private(set) var sixthLevelOption: String?
     public private(set) var vector: VectorClause?
     /// `INKEYS`. Looked up and never iterated.
     public private(set) var keys: Set<[UInt8]>?
@@ -51,7 +56,7 @@ public struct SearchRequest: Sendable {
     public private(set) var timeoutMs: UInt64?
     public private(set) var showsScores = false
     public private(set) var showsContents = true
-    /// Whether text decides the order or is shown as a score.
+    /// Whether scores are shown, or text decides the order.
     public private(set) var isScored = false
     /// Those of `RETURN`, or what precedes the whole contents.
     private(set) var outputs: [Output] = []
@@ -65,7 +70,8 @@ public struct SearchRequest: Sendable {
         var sortName: [UInt8]?
         var isInternal = false
         var returned: ArraySlice<[UInt8]>?
-        var filters: [(field: Int, low: QueryParser.Bound, high: QueryParser.Bound)] = []
+        /// The options from each `FILTER` or `GEOFILTER` on.
+        var filters: [ArgumentReader] = []
     }
 
     /// - Parameters:
@@ -80,16 +86,17 @@ public struct SearchRequest: Sendable {
         while !reader.isAtEnd { try readOption(&reader, &pending) }
         var parser = QueryParser(text, schema, pending.options)
         predicate = try parser.parse()
-        for (field, low, high) in pending.filters {
-            predicate = .all([predicate, try parser.add(from: low, to: high, in: field)])
+        for filter in pending.filters {
+            var all: Predicate? = try readFilter(filter, &parser)
+            parser.join(&all, predicate, as: .all)
+            predicate = all ?? predicate
         }
-        (leaves, vector, showsAllMatches) = (
-            parser.leaves, parser.vector, pending.options.dialect > 2
-        )
-        try resolveOrder(pending.sortName)
+        (leaves, terms, vector) = (parser.leaves, parser.terms, parser.vector)
+        showsAllMatches = pending.options.dialect > 2
+        let ranksText = scorer != .constant && predicate.ranksText(schema)
+        try resolveOrder(pending.sortName, ranksText: ranksText)
         try resolveOutputs(pending.returned)
-        isScored =
-            (order == .score && !page.isEmpty || showsScores) && leaves.contains(where: \.isScored)
+        isScored = showsScores || order == .score && !page.isEmpty && ranksText
     }
 
     private mutating func readOption(_ reader: inout ArgumentReader, _ pending: inout Pending)
@@ -108,9 +115,17 @@ public struct SearchRequest: Sendable {
         case "inkeys": keys = Set(try reader.list())
         case "infields":
             let names = try reader.list()
-            pending.options.fields = schema.fields.indices.filter {
-                schema.fields[$0].isText && names.contains(schema.fields[$0].name)
+            guard !names.isEmpty else { break }
+            pending.options.fields = schema.textFields.filter {
+                names.contains(schema.fields[$0].name)
             }
+        case "slop":
+            let slop = try reader.integer(in: Int(Int32.min)...Int(Int32.max))
+            (pending.options.proximity.slop, sixthLevelOption) = (
+                slop < 0 ? nil : slop, reader.name
+            )
+        case "inorder":
+            (pending.options.proximity.isOrdered, sixthLevelOption) = (true, reader.name)
         case "sortby":
             pending.sortName = try reader.value()
             isDescending = !reader.skip("asc") && reader.skip("desc")
@@ -124,44 +139,68 @@ public struct SearchRequest: Sendable {
         case "params":
             var rest = try reader.list()
             while let name = rest.popFirst() {
-                guard let value = rest.popFirst() else { throw QueryError("PARAMS takes pairs") }
-                pending.options.parameters[name] = value
+                guard let value = rest.popFirst() else {
+                    throw QueryError("Parameters must be specified in PARAM VALUE pairs")
+                }
+                guard pending.options.parameters.updateValue(value, forKey: name) ?? value == value
+                else {
+                    throw QueryError("Duplicate parameter `\(name.shown)`")
+                }
             }
         case "dialect": pending.options.dialect = try reader.integer(in: 1...4)
         case "timeout": timeoutMs = UInt64(try reader.integer(in: 0...Int(Int32.max)))
         case "language": try reader.requireEnglish()
         case "scorer":
-            let name = try reader.value()
-            if !["bm25std", "bm25"].contains(Keyword(name)) {
-                throw .unsupported("SCORER \(name.shown)")
+            let name = try reader.value().shown
+            guard let given = Scorer(rawValue: name.uppercased()) else {
+                throw QueryError("No such scorer \(name): it is not supported")
             }
-        case "filter": pending.filters.append(try readFilter(&reader))
-        case "geofilter", "summarize", "highlight", "slop", "inorder", "expander", "explainscore",
-            "payload", "withpayloads", "withsortkeys", "format":
+            scorer = given
+            if given != .bm25, given != .standardBM25 { sixthLevelOption = "SCORER " + name }
+        case "filter", "geofilter":
+            pending.filters.append(reader)
+            let count = reader.name == "FILTER" ? 3 : 5
+            guard (0..<count).allSatisfy({ _ in (try? reader.value()) != nil }) else {
+                throw QueryError("\(reader.name) requires \(count) arguments")
+            }
+            if count == 5 { sixthLevelOption = reader.name }
+        case "format" where reader.peek() == "string":
+            sixthLevelOption = reader.name
+            _ = try reader.value()
+        case "summarize", "highlight", "expander", "explainscore", "payload", "withpayloads",
+            "withsortkeys", "format":
             throw .unsupported(reader.name)
-        default: throw QueryError("unknown option '\(reader.name)' of FT.SEARCH")
+        default: throw QueryError("Unknown argument `\(reader.name)` of FT.SEARCH")
         }
     }
 
-    private func readFilter(_ reader: inout ArgumentReader) throws(QueryError)
-        -> (Int, QueryParser.Bound, QueryParser.Bound)
+    /// `field min max`, or `field longitude latitude radius unit`.
+    private func readFilter(_ arguments: ArgumentReader, _ parser: inout QueryParser)
+        throws(QueryError) -> Predicate
     {
-        func readBound() throws(QueryError) -> QueryParser.Bound {
+        var reader = arguments
+        func read(_ failure: String) throws(QueryError) -> QueryParser.Bound {
             let text = try reader.value()
             let isExclusive = text.first == UInt8(ascii: "(")
             guard let value = Double(text: text.dropFirst(isExclusive ? 1 : 0)) else {
-                throw QueryError("FILTER takes a field and two numbers")
+                throw QueryError("\(failure): \(text.shown)")
             }
             return (isExclusive, value)
         }
-        guard let field = schema.index(ofField: try reader.value()),
-            case .numeric = schema.fields[field].kind
-        else { throw QueryError("FILTER takes a NUMERIC field") }
-        return (field, try readBound(), try readBound())
+        let field = schema.index(ofField: try reader.value())
+        guard reader.name == "GEOFILTER" else {
+            return try parser.add(
+                from: read("Bad lower range"), to: read("Bad upper range"), in: field)
+        }
+        let place = try (
+            read("Bad arguments for <lon>").value, read("Bad arguments for <lat>").value
+        )
+        let radius = try read("Bad arguments for <radius>").value
+        return try parser.addCircle(at: place, radius, reader.value()[...], in: field)
     }
 
-    private mutating func resolveOrder(_ name: [UInt8]?) throws(QueryError) {
-        guard let name else { return order = vector?.count == nil ? order : .distance }
+    private mutating func resolveOrder(_ name: [UInt8]?, ranksText: Bool) throws(QueryError) {
+        guard let name else { return order = vector?.count == nil || ranksText ? order : .distance }
         guard name != vector?.distanceName else { return order = .distance }
         guard
             let field = schema.index(ofField: name)

@@ -10,6 +10,8 @@ internal import MartletRecords
 private let (batchCounts, batchSize) = (16...256, 4 << 20)
 /// Smaller replies are evaluated on the loop.
 private let loopSizeMax = 128 << 10
+/// The keys of so many bytes share the work that one `Matcher` may do.
+private let matchedSizeMax = 1 << 20
 
 /// Turns the results of one pass's leads into matches for a consumer, at the client's node.
 ///
@@ -136,13 +138,17 @@ final class ResultAssembly<Consumer: MatchConsumer> {
             progress.update { progress in
                 ranking.update { ranking in
                     Result { () throws(CommandFailure) in
-                        let matcher = Matcher(query.request, nowMs: progress.nowMs)
+                        var (matcher, size) = (Matcher(query.request, nowMs: progress.nowMs), 0)
                         for (item, reply) in zip(batch, replies) {
+                            if size > matchedSizeMax {
+                                (matcher, size) = (Matcher(query.request, nowMs: progress.nowMs), 0)
+                            }
+                            size += reply.extent.bytes
                             try Self.add(
                                 item, reply, matcher, counts: isFirstPass, &ranking, &progress)
-                        }
-                        guard !matcher.isExhausted else {
-                            throw CommandFailure("ERR " + QueryFailure.tooExpensiveText)
+                            guard !matcher.isExhausted else {
+                                throw CommandFailure("ERR " + QueryFailure.tooExpensiveText)
+                            }
                         }
                         progress.advance(past: batch.compactMap(\.hit))
                         return progress.consumer.size
@@ -196,7 +202,7 @@ final class ResultAssembly<Consumer: MatchConsumer> {
         else { return (nil, verdict.isInvalid) }
         let hit = Hit(
             owner: item.key.owner[...], fingerprint: contents.fingerprint,
-            score: matcher.score(of: row, item.statistics), distance: distance,
+            score: matcher.score(of: row, verdict, item.statistics), distance: distance,
             sortKey: matcher.sortKey(in: row).map { Array(row.bytes[$0])[...] })
         return (hit, false)
     }

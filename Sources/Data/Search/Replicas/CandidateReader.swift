@@ -201,7 +201,11 @@ struct CandidateReader {
             owner: page.bytes.count..<page.bytes.count + owner.count)
         page.bytes.append(copying: owner)
         if order.isLead, query.request.keys?.contains(page.key(of: candidate).bytes) ?? true {
-            evaluate(&candidate, contents)
+            if matcher.needsContents(row) {
+                page.disputed.append(page.key(of: candidate))
+            } else {
+                evaluate(&candidate, contents)
+            }
         }
         page.candidates.append(candidate)
         return true
@@ -212,7 +216,7 @@ struct CandidateReader {
     ) {
         candidate.verdict = matcher.verdict(on: row)
         guard candidate.verdict.ifNear || candidate.verdict.ifFar else { return }
-        candidate.score = matcher.score(of: row, order.statistics)
+        candidate.score = matcher.score(of: row, candidate.verdict, order.statistics)
         if let range = matcher.sortKey(in: row) {
             candidate.sortKey = page.bytes.count..<page.bytes.count + range.count
             page.bytes += row.bytes[range]

@@ -23,19 +23,19 @@ struct PostingReader {
     }
 
     private func propose(_ predicate: Predicate, limit: Int) throws(ReadFailure) -> Proposal? {
-        switch predicate {
-        case .everything, .hasField, .isNear, .not, .optional: return nil
+        switch predicate.kind {
+        case .everything, .term, .hasField, .isNear, .not, .optional: return nil
         case .nothing: return ([], [])
         case .leaf(let leaf): return try owners(of: [leaf], limit: limit).map { ([leaf], $0) }
-        case .all(let parts):
+        case .all, .phrase:
             var best: Proposal?
-            for part in parts where best?.owners.count ?? .max > Self.fewCount {
+            for part in predicate.parts where best?.owners.count ?? .max > Self.fewCount {
                 best = try propose(part, limit: best.map { $0.owners.count - 1 } ?? limit) ?? best
             }
             return best
-        case .any(let parts):
+        case .any:
             var all: Proposal = ([], [])
-            for part in parts {
+            for part in predicate.parts {
                 guard let found = try propose(part, limit: limit - all.owners.count) else {
                     return nil
                 }
@@ -48,9 +48,13 @@ struct PostingReader {
 
     /// In no order, and with repetitions. Nil if there are more than `limit`.
     func owners(of driver: [Int], limit: Int) throws(ReadFailure) -> [[UInt8]]? {
+        try owners(of: driver.map { matcher.request.leaves[$0] }, limit: limit)
+    }
+
+    func owners(of leaves: [Leaf], limit: Int) throws(ReadFailure) -> [[UInt8]]? {
         var owners: [[UInt8]] = []
-        for leaf in driver {
-            guard let ranges = matcher.request.postings(of: leaf, keys),
+        for leaf in leaves {
+            guard let ranges = leaf.postings(keys),
                 try collect(ranges[...], of: leaf, into: &owners, limit: limit)
             else { return nil }
         }
@@ -59,7 +63,7 @@ struct PostingReader {
 
     /// Returns false if it has stopped at the limit.
     private func collect(
-        _ all: ArraySlice<PostingRange>, of leaf: Int, into owners: inout [[UInt8]], limit: Int
+        _ all: ArraySlice<PostingRange>, of leaf: Leaf, into owners: inout [[UInt8]], limit: Int
     ) throws(ReadFailure) -> Bool {
         guard let first = all.first, let last = all.last else { return true }
         var (ranges, skipCount, accepted) = (all, 0, [UInt8]?.none)

@@ -7,14 +7,19 @@ extension TextStatistics {
     private static let sampleCount = 256
     /// Of objects that are not indexed yet, most of which may have other prefixes.
     private static let scannedMax = 4096
+    /// The postings of a term with fewer keys in the sample are counted, since the sample's error
+    /// would exceed a fifth.
+    private static let rareCount = 25
+    /// Of one such term, and of all.
+    private static let (postingsMax, allPostingsMax) = (2048, 32_768)
 
     /// Keys are spread evenly over the ring, so a lead's first ones are a sample of all.
     init(sampling runs: [CandidateReader.Run], _ order: PageOrder, _ postings: PostingReader)
         throws(ReadFailure)
     {
-        let (index, leaves) = (order.query.index, order.query.request.leaves)
-        var (count, length, scannedCount, end) = (0, 0, 0, Position?.none)
-        var (counts, row) = (leaves.map { _ in 0 }, Row(of: index.schema))
+        let (index, terms) = (order.query.index, order.query.request.terms)
+        var (count, length, scannedCount, end) = (0, 0.0, 0, Position?.none)
+        var (counts, row) = (terms.map { _ in 0 }, Row(of: index.schema))
         func goesOn(at position: Position) -> Bool {
             if count >= Self.sampleCount || scannedCount >= Self.scannedMax { end = position }
             return end == nil
@@ -22,9 +27,8 @@ extension TextStatistics {
         func note(_ row: Row) {
             guard row.state == .shown else { return }
             (count, length) = (count + 1, length + row.length(index.schema))
-            for leaf in leaves.indices
-            where leaves[leaf].isScored && postings.matcher.isCandidate(row, of: [leaf]) {
-                counts[leaf] += 1
+            for term in terms.indices where postings.matcher.has(terms[term], row) {
+                counts[term] += 1
             }
         }
         for (positions, isIndexed) in runs where end == nil {
@@ -51,14 +55,15 @@ extension TextStatistics {
         }
         self.init()
         let scale = 1 / (end.map(order.own.slots.share(before:)) ?? 1)
-        (keyCount, meanLength) = (Double(count) * scale, Double(length) / Double(max(count, 1)))
-        for (leaf, found) in counts.enumerated() {
-            // A sample cannot tell rare terms apart.
-            let isRare =
-                end != nil && found < 4 && leaves[leaf].isScored && runs.allSatisfy(\.isIndexed)
-            let exact =
-                isRare ? try postings.owners(of: [leaf], limit: Self.sampleCount)?.count : nil
-            frequencies.append(exact.map(Double.init) ?? Double(max(found, 1)) * scale)
+        (keyCount, meanLength) = (Double(count) * scale, length / Double(max(count, 1)))
+        let limit = min(Self.postingsMax, Self.allPostingsMax / max(terms.count, 1))
+        for (term, found) in zip(terms, counts) {
+            var frequency = Double(found) * scale
+            if end != nil, found < Self.rareCount, runs.allSatisfy(\.isIndexed) {
+                let owners = try postings.owners(of: [term], limit: limit)
+                frequency = owners.map { Double(Set($0).count) } ?? max(frequency, Double(limit))
+            }
+            frequencies.append(frequency)
         }
     }
 }
