@@ -44,9 +44,9 @@ public func generalFormat(_ value: Double, digits: Int32) -> [UInt8] {
     public let seconds: Int
     private var parts = unsafe tm()
 
-    /// Nil before 1970, and beyond some million years.
+    /// Nil beyond some million years.
     public init?(_ time: Double) {
-        guard (0..<1e15).contains(time) else { return nil }
+        guard time.magnitude < 1e15 else { return nil }
         seconds = Int(time)
         var time = seconds
         guard unsafe gmtime_r(&time, &parts) != nil else { return nil }
@@ -58,6 +58,16 @@ public func generalFormat(_ value: Double, digits: Int32) -> [UInt8] {
     public var month: Int { Int(unsafe parts.tm_mon) }
     public var dayOfWeek: Int { Int(unsafe parts.tm_wday) }
     public var dayOfYear: Int { Int(unsafe parts.tm_yday) }
+
+    /// By `strptime`; nil if the text does not begin as the pattern says.
+    public static func seconds(in text: [UInt8], pattern: [UInt8]) -> Int? {
+        var parts = unsafe tm()
+        let (text, pattern) = (
+            (text + [0]).map(CChar.init(bitPattern:)), (pattern + [0]).map(CChar.init(bitPattern:))
+        )
+        guard unsafe strptime(text, pattern, &parts) != nil else { return nil }
+        return unsafe timegm(&parts)
+    }
 
     /// By `strftime`; nil if the text is empty, or longer than 1 KiB.
     public func formatted(_ pattern: [UInt8]) -> [UInt8]? {

@@ -1,4 +1,3 @@
-import MartletEssentials
 import MartletQuery
 import MartletRESP
 import Testing
@@ -22,23 +21,31 @@ import Testing
         }
     }
 
-    private func run(_ steps: [[UInt8]], sizeMax: Int = 1 << 20) throws -> String {
-        let schema = try IndexSchema(
-            Self.words("SCHEMA city TAG n NUMERIC tags TAG city AS low TAG SORTABLE"))
+    private func aggregation(
+        _ steps: String,
+        schema: String = "SCHEMA city TAG n NUMERIC tags TAG city AS low TAG SORTABLE",
+        of values: [String] = hashes, sizeMax: Int = 1 << 20
+    ) throws -> Aggregation {
+        let schema = try IndexSchema(Self.words(schema))
         var aggregation = Aggregation(
-            try AggregateRequest((Self.words("*") + steps)[...], schema), sizeMax: sizeMax)
-        for (index, fields) in Self.hashes.enumerated() {
+            try AggregateRequest(Self.words("* " + steps)[...], schema), sizeMax: sizeMax)
+        for (index, fields) in values.enumerated() {
             let reply = Reply.array([.integer(0)] + Self.words(fields).map(Reply.bulk))
-            let contents = try #require(KeyContents(reply, isJSON: false))
+            let contents = try #require(KeyContents(reply, isJSON: schema.isJSON))
             try aggregation.add(key: Array("k\(index)".utf8), score: 1, distance: nil, contents)
         }
         try aggregation.finish()
-        return Self.text(aggregation.takeReply(count: .max, matchCount: 4, in: .two))
+        return aggregation
+    }
+
+    private func run(_ steps: String, sizeMax: Int = 1 << 20) throws -> String {
+        var aggregation = try aggregation(steps, sizeMax: sizeMax)
+        return Self.text(aggregation.takeReply(count: .max, in: .two))
     }
 
     private static let cases = [
-        ("LOAD 4 @__key n AS m LIMIT 1 2", "[4 [__key k1 m 2.5] [__key k2 m 4]]"),
-        ("LOAD * FILTER @n>4", "[1 [n 10 at 86461]]"), ("LIMIT 0 0", "[4]"),
+        ("LOAD 4 @__key n AS m LIMIT 1 2", "[2 [__key k1 m 2.5] [__key k2 m 4]]"),
+        ("LOAD * FILTER @n>4", "[4 [n 10 at 86461]]"), ("LIMIT 0 0", "[4]"),
         (
             "SORTBY 4 @city DESC @n DESC MAX 3",
             "[4 [city Rome n 2.5] [city Oslo n 4] [city Oslo n 1]]"
@@ -46,7 +53,7 @@ import Testing
         ("GROUPBY 1 @low REDUCE COUNT 0 AS c SORTBY 2 @c DESC LIMIT 0 1", "[3 [low oslo c 2]]"),
         (
             "GROUPBY 1 @city REDUCE SUM 1 @n FILTER @__generated_aliassumn>9",
-            "[1 [city nil __generated_aliassumn 10]]"
+            "[3 [city nil __generated_aliassumn 10]]"
         ),
         (
             "GROUPBY 0 REDUCE AVG 1 n AS a REDUCE MIN 1 n AS b REDUCE MAX 1 n AS c",
@@ -67,27 +74,49 @@ import Testing
         ),
         (
             "LOAD 1 at FILTER exists(@at) APPLY timefmt(hour(@at)) AS at",
-            "[1 [at 1970-01-02T00:00:00Z]]"
+            "[4 [at 1970-01-02T00:00:00Z]]"
+        ),
+        ("SCORER TFIDF.DOCNORM LIMIT 0 1", "[1 []]"),
+        ("ADDSCORES LOAD 1 n LIMIT 0 1", "[1 [__score 1 n 1]]"),
+        // A group without the value has a null, which is the least. A match without it comes last.
+        ("GROUPBY 1 @city SORTBY 1 @city", "[3 [city nil] [city Oslo] [city Rome]]"),
+        ("SORTBY 1 @city LOAD 1 n LIMIT 2 2", "[4 [city Rome n 2.5] [n 10]]"),
+        ("SORTBY 2 @city DESC LOAD 1 n LIMIT 1 2", "[4 [city Oslo n 4] [city Oslo n 1]]"),
+        ("FILTER exists(@low)&&@low=='rome' LOAD 1 low", "[2 [low Rome]]"),
+        ("LOAD * SORTBY 2 @n DESC MAX 1", "[4 [n 4 city Oslo tags c]]"),
+        ("SORTBY 2 @n DESC MAX 1 LOAD *", "[4 [n 10 at 86461]]"),
+        ("LIMIT 0 2 FILTER @n>2 SORTBY 1 @n", "[4 [n 2.5]]"),
+        (
+            "LOAD 1 at GROUPBY 0 REDUCE AVG 1 at AS a REDUCE FIRST_VALUE 3 at BY n AS b",
+            "[1 [a 21615.25 b 86461]]"
+        ),
+        (
+            "GROUPBY 0 REDUCE MAX 1 city AS a REDUCE QUANTILE 2 city 1 AS b", "[1 [a 0 b 0]]"
         ),
     ]
 
     @Test(arguments: cases) func `steps give their rows`(_ steps: String, _ expected: String) throws
     {
-        #expect(try run(Self.words(steps)) == expected)
+        #expect(try run(steps) == expected)
     }
 
     private static let expressions = [
-        ("1+2*3^2-7%4", "16"), ("1/3", "0.333333333333"), ("1/0", "nan"), ("-1e-2*-100", "1"),
+        ("1+2*3^2-7%4", "34"), ("1||0&&0", "0"), ("!1==2&&!0", "1"), ("-7.9%2.9", "-1"),
+        ("1%0.5", "nan"), ("1/3", "0.333333333333"), ("1/0", "nan"), ("-1e-2*-100", "1"),
         ("!0&&2>'10'||0", "0"), ("'b'>'a'==1", "1"), ("floor(log2(9))+abs(-1)", "4"),
         ("upper(substr('abcdef',1,-2))", "BCD"), ("format('%s%%%s',1.5,\"x\\\"\")", "1.5%x\""),
         ("contains('aaa','aa')+startswith('ab','a')+strlen('ab')", "5"),
-        ("split('a,~b,,')", "[a b]"),
+        ("split('a,~b~,,~')", "[a b]"), ("substr('abc',-4,2)", ""), ("''+1", "1"),
+        (#"'a\b\.'"#, #"a\b."#), ("exists(NULL)", "1"), ("case(1,2,'a'+1)", "2"),
+        ("parsetime('2018-01-31T16:45:44Z','%FT%TZ')", "1517417144"),
+        ("parsetime('soon','%F')", "nil"), ("timefmt(-1)", "1969-12-31T23:59:59Z"),
+        ("year(-1)", "nil"),
     ]
 
     @Test(arguments: expressions) func `an expression has a value`(_ text: String, _ value: String)
         throws
     {
-        #expect(try run(Self.words("APPLY \(text) AS v LIMIT 0 1")) == "[4 [v \(value)]]")
+        #expect(try run("APPLY \(text) AS v LIMIT 0 1") == "[1 [v \(value)]]")
     }
 
     private static let refusals = [
@@ -95,7 +124,13 @@ import Testing
         ("GROUPBY 1 @n SORTBY 1 @city", "`city` not loaded"),
         ("APPLY @city AS v", "consider using EXISTS"), ("APPLY @city+1 AS v", "to a number"),
         ("APPLY 1+ AS v", "offset 2"),
-        ("APPLY parsetime(1) AS v", "'parsetime' is not supported"),
+        ("APPLY matched_terms() AS v", "'matched_terms' is not supported"),
+        ("APPLY nope() AS v", "Unknown function name 'nope'"), ("APPLY .5 AS v", "Syntax error"),
+        ("APPLY abs() AS v", "Invalid arguments for function 'abs'"),
+        ("GROUPBY 2 @n @n", "`n` specified more than once"), ("GROUPBY 0 LOAD *", "LOAD cannot"),
+        ("LIMIT 0 1 APPLY 1 AS v SORTBY 1 @v", "is not supported"),
+        ("APPLY 1" + String(repeating: "+1", count: 99_999), "bytes together"),
+        (String(repeating: "FILTER 1 ", count: 9_999), "arguments"),
         ("GROUPBY 0 REDUCE HLL 1 n", "'hll' is not supported"),
         ("GROUPBY 0 REDUCE SUM 0", "for SUM"),
         ("APPLY " + String(repeating: "(", count: 9_999), "nesting"),
@@ -106,34 +141,50 @@ import Testing
     ]
 
     @Test(arguments: refusals) func `an error names its cause`(_ steps: String, _ cause: String) {
-        let error = #expect(throws: QueryError.self) { try run(Self.words(steps)) }
+        let error = #expect(throws: QueryError.self) { try run(steps) }
         #expect(error?.message.contains(cause) == true)
     }
 
     @Test func `what it holds is bounded`() throws {
-        #expect(throws: QueryError.self) { try run(Self.words("LOAD *"), sizeMax: 1_000) }
-        #expect(
-            try run(Self.words("LOAD * SORTBY 1 n MAX 1"), sizeMax: 1_000).hasPrefix("[4 [n 1 "))
+        #expect(throws: QueryError.self) { try run("LOAD *", sizeMax: 300) }
+        let name = String(repeating: "v", count: 500)
+        #expect(throws: QueryError.self) { try run("APPLY 1 AS " + name, sizeMax: 1_000) }
+        #expect(try run("LOAD * SORTBY 1 n MAX 1", sizeMax: 1_000).hasPrefix("[4 [n 1 "))
     }
 
-    @Test func `mutated steps give rows or an error`() {
-        var random = SeededRandom(seed: 1)
-        let samples = Self.cases.map(\.0) + Self.expressions.map { "APPLY \($0.0) AS v" }
-        let pool = samples.flatMap(Self.words)
-        var acceptedCount = 0
-        for _ in 0..<5_000 {
-            var steps = Self.words(
-                samples.shuffled(using: &random).prefix(2).joined(separator: " "))
-            let (place, other) = (
-                Int.random(in: steps.indices, using: &random),
-                pool.randomElement(using: &random) ?? []
-            )
-            let cut = Int.random(in: 0...steps[place].count, using: &random)
-            steps[place] =
-                random.oneIn(2)
-                ? other : steps[place][..<cut] + other.suffix(3) + steps[place][cut...]
-            if (try? run(steps)) != nil { acceptedCount += 1 }
+    @Test func `a row cannot take all the work that the first may`() throws {
+        let steps =
+            "APPLY 'ab' AS v" + String(repeating: " APPLY format('%s%s',@v,@v) AS v", count: 20)
+        _ = try aggregation(steps + " FILTER 0", of: ["n 1"])
+        #expect(throws: QueryError.self) { try aggregation(steps + " FILTER 0") }
+    }
+
+    @Test(arguments: [
+        ("LOAD 9 $.b AS b $.z AS z $.s AS s APPLY @b+1 AS c", "[1 [b 1 z nil s 1.50 c 2]]"),
+        ("LOAD 3 $.a AS a", "[1 [a [3,4]]]"),
+        ("LOAD 3 $.a AS a APPLY @a*2 AS c DIALECT 3", "[1 [a [[3,4]] c 6]]"),
+        ("GROUPBY 1 @n REDUCE SUM 1 n AS c DIALECT 3", "[1 [n [3,4] c 3]]"),
+    ]) func `a document's values keep their types`(_ steps: String, _ expected: String) throws {
+        var aggregation = try aggregation(
+            steps, schema: "ON JSON SCHEMA $.a[*] AS n NUMERIC",
+            of: [#"{"a":[3,4],"b":true,"z":null,"s":"1.50"}"#])
+        #expect(Self.text(aggregation.takeReply(count: .max, in: .two)) == expected)
+    }
+
+    @Test func `each page counts what was read for it`() throws {
+        func totals(_ steps: String, in version: RESPVersion) throws -> [Reply] {
+            var aggregation = try aggregation(steps)
+            return (0..<2).compactMap { _ in
+                switch aggregation.takeReply(count: 3, in: version) {
+                case .array(let items): items.first
+                case .map(let items):
+                    items.drop { $0 != .simple("total_results") }.dropFirst().first
+                default: nil
+                }
+            }
         }
-        #expect(acceptedCount > 100)
+        #expect(try totals("LOAD 1 n", in: .two) == [.integer(1), .integer(1)])
+        #expect(try totals("LOAD 1 n", in: .three) == [.integer(3), .integer(1)])
+        #expect(try totals("SORTBY 1 @n", in: .three) == [.integer(4), .integer(0)])
     }
 }

@@ -1,6 +1,4 @@
-internal import MartletDocuments
 internal import MartletEssentials
-internal import MartletObjects
 internal import MartletRESP
 
 /// The arguments of `FT.AGGREGATE`.
@@ -11,64 +9,56 @@ public struct AggregateRequest: Sendable {
         public var (count, idleMs) = (1000, idleMsMax)
     }
 
-    /// Where a column of the matches' rows comes from.
-    private enum Source: Sendable {
-        case key, score, distance
-        case field([UInt8]), path(JSONPath)
-    }
-
-    private struct Load: Sendable {
-        let column: Int
-        let source: Source
-        var isNumeric = false
-        var isLowercased = false
-    }
-
-    private static let columnsMax = 1024
+    /// Parsing runs on a loop. The first two are of all arguments, the query's parameters included.
+    private static let (argumentsMax, sizeMax, expressionsSizeMax) = (4096, 2 << 20, 128 << 10)
 
     /// The query and its options, for a `SearchRequest`.
     public private(set) var searchArguments: [[UInt8]]
+    public private(set) var search: SearchRequest
     public private(set) var cursor: Cursor?
     private(set) var steps: [Aggregation.Step] = []
     private(set) var groupings: [Grouping] = []
     private(set) var arrangements: [Aggregation.Arrangement] = []
-    private let schema: IndexSchema
-    public private(set) var search: SearchRequest
-    private var loads: [Load] = []
-    private var loadsAll = false
-    /// The names of the columns after the steps so far.
-    private var columns: [[UInt8]] = []
-    /// What becomes `loads` once the query is parsed. A step can name a column without a `LOAD`.
-    private var wanted: [(column: Int, name: [UInt8], isImplied: Bool)] = []
+    private(set) var columns = Columns()
+    /// `SCORER` and its name. redis-py always sends them, but only `ADDSCORES` uses a score.
+    private var scorer: [[UInt8]] = []
+    private var addsScores = false
+    private var expressionsSize = 0
 
     /// - Parameter arguments: the query and its options.
     public init(_ arguments: ArraySlice<[UInt8]>, _ schema: IndexSchema) throws(QueryError) {
+        guard arguments.count <= Self.argumentsMax,
+            arguments.reduce(0, { $0 + $1.count }) <= Self.sizeMax
+        else {
+            throw QueryError(
+                "an aggregation has at most \(Self.argumentsMax) arguments, of \(Self.sizeMax) bytes"
+            )
+        }
         var reader = ArgumentReader(arguments)
-        (self.schema, searchArguments) = (schema, [try reader.value(), SearchRequest.byKeyOption])
+        searchArguments = [try reader.value(), SearchRequest.byKeyOption]
         search = try SearchRequest([Array("*".utf8)], schema)
         while !reader.isAtEnd { try readOption(&reader) }
+        if addsScores { searchArguments += [Array("WITHSCORES".utf8)] + scorer }
         search = try SearchRequest(searchArguments[...], schema, isInternal: true)
-        // The query's own values are shown unasked.
-        let own = [search.vector?.distanceName, search.showsScores ? Array("__score".utf8) : nil]
-        for case let name? in own where groupings.isEmpty { _ = try column(named: name) }
-        for (column, name, isImplied) in wanted {
-            loads.append(try load(name, into: column, isImplied: isImplied))
-        }
+        try columns.resolve(for: search)
     }
 
-    // MARK: Parsing
+    /// The fields or top-level members that a match and its row need; nil for all.
+    public var sources: [[UInt8]]? { columns.sources(in: search.schema) }
 
     private mutating func readOption(_ reader: inout ArgumentReader) throws(QueryError) {
         let option = reader.option()
         let name = Array(reader.name.utf8)
         switch option {
-        case "verbatim", "nostopwords", "withcount", "withoutcount": searchArguments.append(name)
-        case "addscores": searchArguments.append(Array("WITHSCORES".utf8))
-        case "dialect", "timeout", "scorer", "language":
+        case "verbatim", "nostopwords", "inorder", "withcount", "withoutcount":
+            searchArguments.append(name)
+        case "addscores": addsScores = true
+        case "scorer": scorer = [name, try reader.value()]
+        case "dialect", "timeout", "language", "slop":
             searchArguments += [name, try reader.value()]
-        case "params":
-            let pairs = try reader.list()
-            searchArguments += [name, Array("\(pairs.count)".utf8)] + pairs
+        case "params", "inkeys", "infields":
+            let items = try reader.list()
+            searchArguments += [name, Array("\(items.count)".utf8)] + items
         case "withcursor":
             var cursor = Cursor()
             while case let option = reader.peek(), option == "count" || option == "maxidle",
@@ -85,87 +75,46 @@ public struct AggregateRequest: Sendable {
         case "load": try readLoads(&reader)
         case "apply":
             let text = try reader.value()
-            let expression = try ExpressionParser.parse(text) { name throws(QueryError) in
-                try column(named: name)
-            }
+            let expression = try parse(text)
             let name = reader.skip("as") ? try reader.value() : text
-            if !columns.contains(name) { _ = try addColumn(name) }
-            steps.append(.apply(expression, column: try column(named: name)))
-        case "filter":
-            steps.append(
-                .filter(
-                    try ExpressionParser.parse(reader.value()) { name throws(QueryError) in
-                        try column(named: name)
-                    }))
+            steps.append(.apply(expression, column: try columns.column(toWrite: name)))
+        case "filter": steps.append(.filter(try parse(reader.value())))
         case "groupby": try readGrouping(&reader)
         case "sortby": try readOrder(&reader)
         case "limit":
             let index = currentArrangement()
             arrangements[index].offset = try reader.integer(in: 0...Int(Int32.max))
             arrangements[index].count = try reader.integer(in: 0...Int(Int32.max))
-        case "format", "withschema", "slop", "inorder": throw .unsupported(reader.name)
-        default: throw QueryError("unknown option '\(reader.name)' of FT.AGGREGATE")
+        case "format": if !reader.skip("string") { throw .unsupported("FORMAT other than STRING") }
+        case "withscores", "withsortkeys", "withpayloads", "explainscore", "nocontent", "expander",
+            "payload", "return", "summarize", "highlight":
+            throw QueryError("\(reader.name) is not supported on FT.AGGREGATE")
+        default: throw QueryError("Unknown argument `\(reader.name)` of FT.AGGREGATE")
         }
     }
 
-    private mutating func addColumn(_ name: [UInt8]) throws(QueryError) -> Int {
-        guard columns.count < Self.columnsMax else {
-            throw QueryError("a row has at most \(Self.columnsMax) properties")
+    private mutating func parse(_ text: [UInt8]) throws(QueryError) -> Expression {
+        expressionsSize += text.count
+        guard expressionsSize <= Self.expressionsSizeMax else {
+            throw QueryError("expressions have at most \(Self.expressionsSizeMax) bytes together")
         }
-        columns.append(name)
-        return columns.count - 1
+        return try ExpressionParser.parse(text) { name throws(QueryError) in
+            try columns.column(toRead: name)
+        }
     }
 
-    /// - Parameter given: with or without its `@`.
-    private mutating func column(named given: [UInt8]) throws(QueryError) -> Int {
-        let name = given.withoutAtSign
-        if let column = columns.firstIndex(of: name) { return column }
-        guard groupings.isEmpty else {
-            throw QueryError("Property `\(name.shown)` not loaded nor in pipeline")
-        }
-        let column = try addColumn(name)
-        wanted.append((column, name, true))
-        return columns.count - 1
+    /// - Parameter name: with or without its `@`.
+    private mutating func column(named name: [UInt8]) throws(QueryError) -> Int {
+        try columns.column(toRead: name.withoutAtSign)
     }
 
     private mutating func readLoads(_ reader: inout ArgumentReader) throws(QueryError) {
-        guard groupings.isEmpty else { throw QueryError("LOAD cannot follow GROUPBY") }
-        guard !reader.skip("*") else { return loadsAll = true }
+        guard !reader.skip("*") else { return try columns.loadAll() }
         var names = ArgumentReader(try reader.list())
         while !names.isAtEnd {
             let source = try names.value().withoutAtSign
-            let name = names.skip("as") ? try names.value() : source
-            guard !columns.contains(name) else { continue }
-            let column = try addColumn(name)
-            wanted.append((column, source, false))
+            try columns.load(source, as: names.skip("as") ? names.value() : source)
         }
-    }
-
-    private func load(_ name: [UInt8], into column: Int, isImplied: Bool) throws(QueryError) -> Load
-    {
-        if name == search.vector?.distanceName { return Load(column: column, source: .distance) }
-        if name.elementsEqual("__key".utf8) { return Load(column: column, source: .key) }
-        if name.elementsEqual("__score".utf8), search.showsScores {
-            return Load(column: column, source: .score)
-        }
-        if let field = schema.fields.first(where: { $0.name == name })
-            ?? schema.fields.first(where: { $0.identifier == name })
-        {
-            var load = Load(
-                column: column, source: field.path.map(Source.path) ?? .field(field.identifier))
-            if case .numeric = field.kind { load.isNumeric = true }
-            // Redis takes such a value from its index, which has it in lower case.
-            load.isLowercased =
-                isImplied && field.has(.sortable) && !field.has(.unnormalized)
-                && !field.has(.caseSensitive)
-            return load
-        }
-        guard !isImplied || loadsAll else {
-            throw QueryError("Property `\(name.shown)` not loaded nor in schema")
-        }
-        let isPath = schema.isJSON && name.first == UInt8(ascii: "$")
-        return Load(
-            column: column, source: isPath ? .path(try JSONPath(argument: name)) : .field(name))
     }
 
     private mutating func readGrouping(_ reader: inout ArgumentReader) throws(QueryError) {
@@ -183,19 +132,17 @@ public struct AggregateRequest: Sendable {
                     ? try reader.value()
                     : "__generated_alias".utf8 + Tokenizer.lowercased(parts[...]))
         }
-        guard names.distinct.count == names.count else {
-            throw QueryError("a property of GROUPBY is specified more than once")
-        }
+        try columns.group(as: names)
         steps.append(.group(groupings.count))
         groupings.append(Grouping(by: keys, reducers))
-        columns = names
     }
 
     private mutating func reducer(_ name: String, _ arguments: ArgumentReader) throws(QueryError)
         -> Reducer
     {
         guard let kind = Reducer.Kind(rawValue: name) else {
-            throw .unsupported("the reducer '\(name)'")
+            throw ["hll", "hll_sum"].contains(name)
+                ? .unsupported("the reducer '\(name)'") : QueryError("No such reducer: \(name)")
         }
         var (reducer, arguments) = (Reducer(kind: kind), arguments)
         let misuse = QueryError("Bad arguments for \(name.uppercased())")
@@ -211,7 +158,9 @@ public struct AggregateRequest: Sendable {
             if kind == .quantile { _ = try? arguments.number() }
         }
         if kind == .first, arguments.skip("by") { reducer.order = try readSortKey(&arguments) }
-        guard arguments.isAtEnd else { throw misuse }
+        guard arguments.isAtEnd else {
+            throw kind == .count ? QueryError("Count accepts 0 values only") : misuse
+        }
         return reducer
     }
 
@@ -236,89 +185,23 @@ public struct AggregateRequest: Sendable {
     private mutating func readOrder(_ reader: inout ArgumentReader) throws(QueryError) {
         let index = currentArrangement()
         guard arrangements[index].keys.isEmpty else {
-            throw QueryError("Multiple SORTBY steps are not allowed: sort by several fields in one")
+            throw QueryError(
+                "Multiple SORTBY steps are not allowed. Sort multiple fields in a single step")
         }
-        // After an earlier `LIMIT`, it must still follow the steps that make its columns.
-        steps.removeAll { if case .arrange(index) = $0 { true } else { false } }
-        steps.append(.arrange(index))
+        // As in Redis, the rows are sorted where an earlier `LIMIT` stands.
+        let later = steps.reversed().prefix { if case .arrange = $0 { false } else { true } }
         var names = ArgumentReader(try reader.list())
-        repeat {
+        while !names.isAtEnd {
             let key = try readSortKey(&names)
+            for case .apply(_, key.column) in later {
+                throw .unsupported("SORTBY a property that APPLY sets after LIMIT")
+            }
             arrangements[index].keys.append(key)
-        } while !names.isAtEnd
-        if reader.skip("max"), case let count = try reader.integer(in: 0...Int(Int32.max)),
-            count > 0
-        {
-            arrangements[index].count = count
         }
-    }
-
-    // MARK: Rows
-
-    /// The fields or top-level members that a match and its row need; nil for all.
-    public var sources: [[UInt8]]? {
-        guard !loadsAll, var names = schema.sources else { return nil }
-        for load in loads {
-            if case .field(let name) = load.source { names.append(name) }
-            guard case .path(let path) = load.source else { continue }
-            guard let member = path.member else { return nil }
-            names.append(member)
+        if reader.skip("max") {
+            let count = try reader.integer(in: 0...Int(Int32.max))
+            arrangements[index].count = count > 0 ? count : nil
         }
-        return names.distinct
-    }
-
-    func row(key: [UInt8], score: Double, distance: Float?, _ contents: KeyContents, sizeMax: Int)
-        throws(QueryError) -> DataRow
-    {
-        var (row, room) = (DataRow(), sizeMax)
-        for load in loads {
-            var value: Datum? =
-                switch load.source {
-                case .key: .text(key)
-                case .score: .number(score)
-                case .distance: distance.map { .number(Double($0)) }
-                case .field(let name): contents.field(named: name).map { .text($0.value) }
-                case .path(let path): self.value(at: path, of: contents, sizeMax: room)
-                }
-            if load.isNumeric, let number = value?.number { value = .number(number) }
-            if load.isLowercased, case .text(let bytes) = value {
-                value = .text(Tokenizer.lowercased(bytes[...]))
-            }
-            room -= value?.size ?? 0
-            guard room >= 0 else {
-                throw QueryError("LOAD makes a row of more than \(sizeMax) bytes")
-            }
-            row[load.column] = value
-        }
-        guard loadsAll else { return row }
-        let text = contents.document.map {
-            search.showsAllMatches ? "[".utf8 + $0.bytes + "]".utf8 : $0.bytes
-        }
-        row.others =
-            text.map { [(Array("$".utf8), $0)] } ?? contents.fields.map { ($0.name, $0.value) }
-        return row
-    }
-
-    private func value(at path: JSONPath, of contents: KeyContents, sizeMax: Int) -> Datum? {
-        guard let text = search.text(at: path, of: contents, sizeMax: sizeMax, sharers: loads.count)
-        else { return nil }
-        guard let number = Double(text: text),
-            let first = contents.matches(of: path, sharers: loads.count)?.first,
-            contents.document?.kind(of: first) != .string
-        else { return .text(text) }
-        return .number(number)
-    }
-
-    /// The names and values of a row that has passed all steps.
-    func fields(of row: DataRow) -> [Reply] {
-        var items: [Reply] = []
-        for (column, name) in columns.enumerated() {
-            if let value = row[column] { items += [.bulk(name), value.reply] }
-        }
-        for (name, value) in row.others where !columns.contains(name) {
-            items += [.bulk(name), .bulk(value)]
-        }
-        return items
     }
 }
 

@@ -1,3 +1,4 @@
+internal import MartletEssentials
 public import MartletRESP
 
 /// Takes the matches of `FT.AGGREGATE` through its steps, and holds only what these need.
@@ -13,34 +14,40 @@ public struct Aggregation: Sendable {
     struct Arrangement: Sendable {
         var keys: [SortKey] = []
         var (offset, count): (Int, Int?) = (0, nil)
-        fileprivate var rows: [DataRow] = []
+        fileprivate var rows: [(row: DataRow, rank: Int)] = []
         fileprivate var (size, seenCount) = (0, 0)
 
         /// As in Redis, sorting keeps ten rows by default.
         fileprivate var ranks: Range<Int> { offset..<offset + (count ?? 10) }
 
-        /// The sort is stable.
+        /// Ties go by arrival, in the direction of the last key.
         fileprivate mutating func trim() {
-            rows.sort { left, right in
-                keys.lazy.compactMap {
-                    (left[$0.column] ?? .null).precedes(
-                        right[$0.column] ?? .null, isDescending: $0.isDescending)
-                }.first ?? false
+            rows.sort { [keys] left, right in
+                for key in keys {
+                    let order = key.places(left.row[key.column], before: right.row[key.column])
+                    if let order { return order }
+                }
+                return (left.rank < right.rank) != (keys.last?.isDescending == true)
             }
             rows.removeLast(max(0, rows.count - ranks.upperBound))
-            size = rows.reduce(0) { $0 + $1.size }
+            size = rows.reduce(0) { $0 + $1.row.size }
         }
     }
 
-    /// The bytes that the steps may process for one row, besides a multiple of its size.
-    private static let workMax = 16 << 20
+    /// The bytes that the steps may process: a reserve, which each row refills by a fixed amount
+    /// and a multiple of its size.
+    private static let (workReserve, workPerRow) = (16 << 20, 256 << 10)
 
     public let request: AggregateRequest
     private let sizeMax: Int
     private var groupings: [Grouping]
     private var arrangements: [Arrangement]
-    private var output: ArraySlice<DataRow> = []
-    private var (outputSize, outputCount) = (0, 0)
+    /// With the `readCount` at which each was ready.
+    private var output: ArraySlice<(fields: [Reply], readCount: Int)> = []
+    private var outputSize = 0
+    /// The matches so far, or the groups of the last grouping; and as many as replies have counted.
+    private var (readCount, reportedCount) = (0, 0)
+    private var work = Self.workReserve
     /// Whether a `LIMIT` lets no further match through.
     public private(set) var isSatisfied = false
 
@@ -61,19 +68,24 @@ public struct Aggregation: Sendable {
         throws(QueryError)
     {
         guard !isSatisfied else { return }
-        try pass(
-            request.row(key: key, score: score, distance: distance, contents, sizeMax: sizeMax),
-            from: 0, isMatch: true)
+        readCount += 1
+        let row = try request.columns.row(
+            key: key, score: score, distance: distance, contents, for: request.search,
+            sizeMax: sizeMax)
+        try pass(row, from: 0, isMatch: true)
     }
 
     /// Call once, after the last match.
     public mutating func finish() throws(QueryError) {
         for (place, step) in request.steps.enumerated() {
-            var rows: ArraySlice<DataRow> = []
-            if case .group(let index) = step { rows = groupings[index].takeRows()[...] }
+            var rows: [DataRow] = []
+            if case .group(let index) = step {
+                rows = groupings[index].takeRows()
+                readCount = rows.count
+            }
             if case .arrange(let index) = step {
                 arrangements[index].trim()
-                rows = arrangements[index].rows.dropFirst(arrangements[index].offset)
+                rows = arrangements[index].rows.dropFirst(arrangements[index].offset).map(\.row)
                 (arrangements[index].rows, arrangements[index].size) = ([], 0)
             }
             for row in rows { try pass(row, from: place + 1, isMatch: false) }
@@ -81,8 +93,8 @@ public struct Aggregation: Sendable {
     }
 
     private mutating func pass(_ row: DataRow, from first: Int, isMatch: Bool) throws(QueryError) {
-        var (row, work) = (row, Self.workMax + 16 * row.size)
-        var isKept = true
+        work = min(Self.workReserve, work + Self.workPerRow) + 16 * row.size
+        var (row, isKept) = (row, true)
         for step in request.steps[first...] where isKept {
             switch step {
             case .apply(let expression, let column):
@@ -95,8 +107,9 @@ public struct Aggregation: Sendable {
             }
         }
         if isKept {
-            output.append(row)
-            (outputSize, outputCount) = (outputSize + row.size, outputCount + 1)
+            let fields = request.columns.fields(of: row)
+            output.append((fields, readCount))
+            outputSize += Reply.array(fields).memorySize
         }
         guard size > sizeMax else { return }
         throw QueryError(
@@ -110,10 +123,10 @@ public struct Aggregation: Sendable {
         arrangements[index].seenCount += 1
         guard !arrangements[index].keys.isEmpty else {
             // `LIMIT 0 0` counts the rows.
-            if isMatch, rank + 1 == ranks.upperBound { isSatisfied = true }
+            if isMatch, !ranks.isEmpty, rank + 1 == ranks.upperBound { isSatisfied = true }
             return ranks.contains(rank)
         }
-        arrangements[index].rows.append(row)
+        arrangements[index].rows.append((row, rank))
         arrangements[index].size += row.size
         if arrangements[index].rows.count > 2 * ranks.upperBound || size > sizeMax {
             arrangements[index].trim()
@@ -123,35 +136,20 @@ public struct Aggregation: Sendable {
 
     /// Removes up to `count` of the rows that are ready.
     ///
-    /// - Parameter matchCount: of the query.
-    public mutating func takeReply(count: Int, matchCount: Int, in version: RESPVersion) -> Reply {
+    /// The reply's total is Redis': what was read since the last reply, up to its last row in RESP3
+    /// and up to its first in RESP2. That is everything only after `SORTBY`, `GROUPBY` or `LIMIT 0 0`.
+    public mutating func takeReply(count: Int, in version: RESPVersion) -> Reply {
         let rows = output.prefix(count)
         output = output.dropFirst(rows.count)
         if output.isEmpty { output = [] }
-        outputSize -= rows.reduce(0) { $0 + $1.size }
-        let total = Reply.integer(Int64(total(matchCount: matchCount)))
-        guard version == .three else {
-            return .array([total] + rows.map { .array(request.fields(of: $0)) })
-        }
+        outputSize -= rows.reduce(0) { $0 + Reply.array($1.fields).memorySize }
+        let end = rows.count == count ? rows.last?.readCount ?? readCount : readCount
+        let total = version == .three ? end : rows.first?.readCount ?? end
+        let reported = Reply.integer(Int64(total - exchange(&reportedCount, with: end)))
+        guard version == .three else { return .array([reported] + rows.map { .array($0.fields) }) }
         let entries = rows.map {
-            Reply.map([
-                .simple("extra_attributes"), .map(request.fields(of: $0)), .simple("values"),
-                .array([]),
-            ])
+            Reply.map([.simple("extra_attributes"), .map($0.fields), .simple("values"), .array([])])
         }
-        return .searchResults(entries, total: total)
-    }
-
-    /// The rows before the last `LIMIT`. After a `FILTER`, only those that were seen so far.
-    private func total(matchCount: Int) -> Int {
-        var count = outputCount
-        for step in request.steps.reversed() {
-            switch step {
-            case .apply: continue
-            case .arrange(let index): count = arrangements[index].seenCount
-            case .filter, .group: return count
-            }
-        }
-        return matchCount
+        return .searchResults(entries, total: reported)
     }
 }

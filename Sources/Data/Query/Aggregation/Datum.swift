@@ -1,3 +1,4 @@
+internal import MartletDocuments
 internal import MartletKernels
 internal import MartletRESP
 
@@ -7,83 +8,119 @@ enum Datum: Sendable, Hashable {
     case number(Double)
     case text([UInt8])
     case list([Datum])
+    /// All that a path matches, from dialect 3 on. It is shown as JSON, and is otherwise its first.
+    indirect case matches(first: Datum, text: [UInt8])
 
     /// What a value counts towards limits beside its bytes.
     static let overhead = 48
 
     init(_ isTrue: Bool) { self = .number(isTrue ? 1 : 0) }
 
+    init(_ value: Range<Int>, of document: JSONText) {
+        self =
+            switch document.kind(of: value) {
+            case .null: .null
+            case .boolean: Datum(document.bytes[value].first == UInt8(ascii: "t"))
+            case .number: Double(text: document.bytes[value]).map(Datum.number) ?? .null
+            case .string, .array, .object: .text(document.string(value) ?? document[value])
+            }
+    }
+
+    /// What operators and functions see: never `matches`.
+    var plain: Datum { if case .matches(let first, _) = self { first } else { self } }
+
     var size: Int {
         switch self {
         case .null, .number: Self.overhead
         case .text(let bytes): Self.overhead + bytes.count
         case .list(let items): items.reduce(Self.overhead) { $0 + $1.size }
+        case .matches(let first, let text): first.size + text.count
         }
     }
 
+    /// As in Redis, an empty text is 0.
     var number: Double? {
-        switch self {
+        switch plain {
         case .number(let number): number
-        case .text(let bytes): Double(text: bytes)
-        case .null, .list: nil
+        case .text(let bytes): bytes.isEmpty ? 0 : Double(text: bytes)
+        default: nil
         }
     }
 
     /// Nil for a null or a list.
     var text: [UInt8]? {
-        switch self {
+        switch plain {
         case .text(let bytes): bytes
         case .number(let number) where number.isNaN: Array("nan".utf8)
         case .number(let number):
             Int64(exactly: number).map { Array("\($0)".utf8) } ?? generalFormat(number, digits: 12)
-        case .null, .list: nil
+        default: nil
         }
     }
 
     var isTrue: Bool {
-        switch self {
-        case .null: false
+        switch plain {
         case .number(let number): number != 0
         case .text(let bytes): !bytes.isEmpty
         case .list(let items): !items.isEmpty
+        default: false
         }
     }
 
     /// Those of a list, or else itself.
     var items: [Datum] { if case .list(let items) = self { items } else { [self] } }
 
-    /// Equal to itself, which NaN is not.
-    var key: Datum { number?.isNaN == true ? .text(Array("nan".utf8)) : self }
+    /// What groups and distinct values are told apart by. It is equal to itself, which NaN is not.
+    var key: Datum {
+        switch plain {
+        case .number(let number) where number.isNaN: .text(Array("nan".utf8))
+        case .list(let items): .list(items.map(\.key))
+        default: plain
+        }
+    }
 
     var reply: Reply {
-        if case .list(let items) = self {
-            .array(items.map(\.reply))
-        } else {
-            text.map(Reply.bulk) ?? .null
+        switch self {
+        case .list(let items): .array(items.map(\.reply))
+        case .matches(_, let text): .bulk(text)
+        default: text.map(Reply.bulk) ?? .null
         }
     }
 
-    /// Negative if it comes first. A text is compared with a number as a number; nil if it is none.
+    /// Negative if it comes first, as a null does. Lists compare by their first elements. Nil for a
+    /// number and something that is none.
     func compare(_ other: Datum) -> Int? {
-        switch (self, other) {
-        case (.null, _), (_, .null): (other == .null ? 1 : 0) - (self == .null ? 1 : 0)
-        case (.list(let items), _): (items.first ?? .null).compare(other.items.first ?? .null)
-        case (_, .list): other.compare(self).map(-)
-        case (.text(let left), .text(let right)):
-            left == right ? 0 : left.lexicographicallyPrecedes(right) ? -1 : 1
-        case (.number, _), (_, .number):
-            if let left = number, let right = other.number {
-                left < right ? -1 : left > right ? 1 : 0
-            } else {
-                nil
+        switch (plain, other.plain) {
+        case (.null, let right): return right == .null ? 0 : -1
+        case (_, .null): return 1
+        case (.list(let left), .list(let right)):
+            guard let first = left.first, let second = right.first else {
+                return left.count - right.count
             }
+            return first.compare(second)
+        case (.number, _), (_, .number):
+            guard let left = number, let right = other.number else { return nil }
+            return left < right ? -1 : left > right ? 1 : 0
+        default: return compareAsText(other)
         }
     }
 
-    /// Whether it sorts before the other; nil for a tie. Nulls come last in both directions.
-    func precedes(_ other: Datum, isDescending: Bool) -> Bool? {
-        guard self != .null, other != .null else { return self == other ? nil : other == .null }
-        let order = compare(other) ?? Datum.text(text ?? []).compare(.text(other.text ?? [])) ?? 0
+    fileprivate func compareAsText(_ other: Datum) -> Int {
+        let (left, right) = (text ?? [], other.text ?? [])
+        return left == right ? 0 : left.lexicographicallyPrecedes(right) ? -1 : 1
+    }
+}
+
+/// A column to sort by.
+struct SortKey: Sendable {
+    let column: Int
+    var isDescending = false
+
+    /// Nil for a tie. Missing values come last in both directions.
+    func places(_ left: Datum?, before right: Datum?) -> Bool? {
+        guard let left else { return right == nil ? nil : false }
+        guard let right else { return true }
+        let order = left.compare(right) ?? left.compareAsText(right)
         return order == 0 ? nil : (order < 0) != isDescending
     }
 }

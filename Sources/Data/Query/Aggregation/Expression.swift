@@ -29,7 +29,9 @@ indirect enum Expression: Sendable {
     /// - Parameter work: the bytes that may still be processed.
     func evaluate(_ row: DataRow, _ work: inout Int) throws(QueryError) -> Datum {
         switch self {
-        case .literal(let value): return value
+        case .literal(let value):
+            try Self.spend(value.size, of: &work)
+            return value
         case .column(let column, let name):
             guard let value = row[column] else {
                 throw QueryError(
@@ -43,21 +45,26 @@ indirect enum Expression: Sendable {
             var left = try first.evaluate(row, &work)
             for (sign, right) in rest {
                 if sign == .or && left.isTrue || sign == .and && !left.isTrue {
+                    try Self.spend(Datum.overhead, of: &work)
                     left = Datum(left.isTrue)
                 } else {
                     left = try sign.apply(left, right.evaluate(row, &work))
                 }
             }
             return left
+        case .call(.exists, let arguments):
+            guard case .column(let column, _) = arguments[0] else {
+                _ = try arguments[0].evaluate(row, &work)
+                return Datum(true)
+            }
+            try Self.spend(Datum.overhead, of: &work)
+            return Datum(row[column] != nil)
+        case .call(.case, let arguments):
+            let isTrue = try arguments[0].evaluate(row, &work).isTrue
+            return try arguments[isTrue ? 1 : 2].evaluate(row, &work)
         case .call(let function, let arguments):
             var values: [Datum] = []
-            for argument in arguments {
-                if function == .exists, case .column(let column, _) = argument {
-                    values.append(row[column] ?? .null)
-                } else {
-                    values.append(try argument.evaluate(row, &work))
-                }
-            }
+            for argument in arguments { values.append(try argument.evaluate(row, &work).plain) }
             let result = try function.apply(values, &work)
             try Self.spend(result.size, of: &work)
             return result
@@ -73,7 +80,10 @@ indirect enum Expression: Sendable {
 extension Expression.Operator {
     fileprivate func apply(_ left: Datum, _ right: Datum) throws(QueryError) -> Datum {
         func order() throws(QueryError) -> Int {
-            guard let order = left.compare(right) else { throw .notNumeric }
+            guard let order = left.compare(right) else {
+                let text = (left.number == nil ? left : right).text ?? []
+                throw QueryError("Error converting string '\(text.shown)' to number")
+            }
             return order
         }
         func calculate(_ operation: (Double, Double) -> Double) throws(QueryError) -> Datum {
@@ -92,12 +102,19 @@ extension Expression.Operator {
         case .minus: try calculate(-)
         case .times: try calculate(*)
         case .divided: try calculate { $1 == 0 ? .nan : $0 / $1 }
-        case .remainder:
-            try calculate {
-                $0.rounded(.towardZero).truncatingRemainder(dividingBy: $1.rounded(.towardZero))
-            }
+        case .remainder: try calculate(Self.remainder)
         case .power: try calculate(MartletKernels.power)
         }
+    }
+
+    /// Of 64-bit integers. As in Redis on x86, a number beyond them counts as the least.
+    private static func remainder(_ left: Double, _ right: Double) -> Double {
+        func integer(_ number: Double) -> Int64 {
+            Int64(exactly: number.rounded(.towardZero)) ?? .min
+        }
+        guard integer(right) != 0 else { return .nan }
+        return Double(
+            integer(left).remainderReportingOverflow(dividingBy: integer(right)).partialValue)
     }
 }
 

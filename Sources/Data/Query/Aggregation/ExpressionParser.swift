@@ -3,10 +3,11 @@ internal import MartletEssentials
 /// Parses an `Expression`.
 struct ExpressionParser {
     private static let depthMax = 32
-    /// From the weakest up. `!` stands between the second and the third.
+    /// From the weakest up, and each from left to right, as in RediSearch 2.10. `!` stands between
+    /// the first and the second.
     private static let levels: [[Expression.Operator]] = [
-        [.or], [.and], [.equal, .unequal, .atMost, .atLeast, .less, .greater], [.plus, .minus],
-        [.times, .divided, .remainder], [.power],
+        [.or, .and], [.equal, .unequal, .atMost, .atLeast, .less, .greater], [.plus, .minus],
+        [.times, .divided, .remainder, .power],
     ]
 
     private var scanner: JSONScanner
@@ -52,12 +53,7 @@ struct ExpressionParser {
         let first = try read(level: level + 1, column)
         var rest: [(Expression.Operator, Expression)] = []
         while let sign = Self.levels[level].first(where: { skip($0.rawValue) }) {
-            rest.append(
-                (
-                    sign,
-                    sign == .power
-                        ? try readNested(level: level, column) : try read(level: level + 1, column)
-                ))
+            rest.append((sign, try read(level: level + 1, column)))
         }
         return rest.isEmpty ? first : .chain(first, rest)
     }
@@ -65,10 +61,10 @@ struct ExpressionParser {
     private mutating func readOperand(_ column: ([UInt8]) throws(QueryError) -> Int)
         throws(QueryError) -> Expression
     {
-        if skip("!") { return .not(try readNested(level: 2, column)) }
+        if skip("!") { return .not(try readNested(level: 1, column)) }
         if skip("-") {
             return .chain(
-                .literal(.number(0)), [(.minus, try readNested(level: Self.levels.count, column))])
+                .literal(.number(-1)), [(.times, try readNested(level: Self.levels.count, column))])
         }
         if skip("(") {
             let inner = try readNested(level: 0, column)
@@ -76,7 +72,7 @@ struct ExpressionParser {
             return inner
         }
         if skip("@") {
-            let name = readText { Tokenizer.isInWord($0) }
+            let name = readText(while: Tokenizer.isInWord)
             return .column(try column(name), name: name)
         }
         if let quote = scanner.next, "'\"".utf8.contains(quote) {
@@ -94,7 +90,10 @@ struct ExpressionParser {
             scanner.offset += 1
             word += [sign] + readText(while: Tokenizer.isInWord)
         }
-        if let number = Double(text: word) { return .literal(.number(number)) }
+        // Redis would skip a leading point, and so read `.5` as 5.
+        if word.first != UInt8(ascii: "."), let number = Double(text: word) {
+            return .literal(.number(number))
+        }
         let name = word.shown.lowercased()
         if name == "null" { return .literal(.null) }
         guard !word.isEmpty, skip("(") else { throw failure("expected a value") }
@@ -105,21 +104,27 @@ struct ExpressionParser {
         throws(QueryError) -> Expression
     {
         guard let function = Function(rawValue: name) else {
-            throw .unsupported("the function '\(name)'")
+            throw name == "matched_terms"
+                ? .unsupported("the function '\(name)'")
+                : failure("Unknown function name '\(name)'")
         }
         var arguments: [Expression] = []
-        repeat { arguments.append(try readNested(level: 0, column)) } while skip(",")
-        guard skip(")") else { throw failure("expected ')'") }
+        while !skip(")") {
+            guard arguments.isEmpty || skip(",") else { throw failure("expected ')'") }
+            arguments.append(try readNested(level: 0, column))
+        }
         guard function.arity.contains(arguments.count) else {
-            throw QueryError("Invalid number of arguments for the function '\(name)'")
+            throw QueryError("Invalid arguments for function '\(name)'")
         }
         return .call(function, arguments)
     }
 
-    /// A backslash makes the next byte a part of it.
+    /// A backslash makes the next byte a part of it, and is kept unless that is a sign or a space.
     private mutating func readText(while isPart: (UInt8) -> Bool) -> [UInt8] {
         var text: [UInt8] = []
         while let byte = scanner.next, scanner.skip("\\") || isPart(byte), let kept = scanner.next {
+            let isEscape = byte == UInt8(ascii: "\\")
+            if isEscape, kept != UInt8(ascii: "_"), Tokenizer.isInWord(kept) { text.append(byte) }
             text.append(kept)
             scanner.offset += 1
         }

@@ -8,7 +8,8 @@ enum Function: String, Sendable {
     case toText = "to_str"
     case abs, ceil, floor, sqrt, exp, log, log2
     case upper, lower, startswith, contains, strlen, substr, format, split
-    case timefmt, minute, hour, day, month, year, dayofweek, dayofmonth, dayofyear, monthofyear
+    case timefmt, parsetime
+    case minute, hour, day, month, year, dayofweek, dayofmonth, dayofyear, monthofyear
 
     var arity: ClosedRange<Int> {
         switch self {
@@ -16,7 +17,7 @@ enum Function: String, Sendable {
             .lower, .strlen, .minute, .hour, .day, .month, .year, .dayofweek, .dayofmonth,
             .dayofyear, .monthofyear:
             1...1
-        case .startswith, .contains: 2...2
+        case .startswith, .contains, .parsetime: 2...2
         case .substr, .case: 3...3
         case .timefmt: 1...2
         case .split: 1...3
@@ -37,13 +38,17 @@ enum Function: String, Sendable {
             .number(first.number.map(function) ?? .nan)
         }
         func calendar(_ part: (CalendarTime) -> Int) -> Datum {
-            first.number.flatMap(CalendarTime.init).map { .number(Double(part($0))) } ?? .null
+            guard let number = first.number, number >= 0, let time = CalendarTime(number) else {
+                return .null
+            }
+            return .number(Double(part(time)))
         }
         switch self {
-        case .exists: return Datum(first != .null)
-        case .case: return arguments[first.isTrue ? 1 : 2]
+        case .exists, .case: preconditionFailure("the expression evaluates these lazily")
         case .toNumber:
-            guard let number = first.number else { throw .notNumeric }
+            guard let number = first.number else {
+                throw QueryError("to_number: cannot convert string '\((first.text ?? []).shown)'")
+            }
             return .number(number)
         case .geodistance:
             var rest = arguments[...]
@@ -72,18 +77,21 @@ enum Function: String, Sendable {
         case .format: return .text(try Self.format(text(0), arguments[1...]))
         case .split:
             let (separators, blanks) = (Set(try text(1, or: ",")), Set(try text(2, or: " ")))
-            let parts = try text(0).lazy.split(maxSplits: 1024, whereSeparator: separators.contains)
-                .prefix(1024)
-                .map {
-                    Array(
-                        $0.drop(while: blanks.contains).reversed().drop(while: blanks.contains)
-                            .reversed())
-                }
-            return .list(parts.filter { !$0.isEmpty }.map(Datum.text))
+            var (parts, rest) = ([Datum](), try text(0)[...])
+            while !rest.isEmpty, parts.count < 1024 {
+                let whole = rest.prefix { !separators.contains($0) }
+                rest = rest.dropFirst(whole.count + 1)
+                guard let last = whole.lastIndex(where: { !blanks.contains($0) }) else { continue }
+                parts.append(.text(Array(whole[...last].drop(while: blanks.contains))))
+            }
+            return .list(parts)
         case .timefmt:
             let pattern = try text(1, or: "%FT%TZ")
             return first.number.flatMap(CalendarTime.init)?.formatted(pattern).map(Datum.text)
                 ?? .null
+        case .parsetime:
+            return CalendarTime.seconds(in: try text(0), pattern: try text(1))
+                .map { .number(Double($0)) } ?? .null
         case .minute: return calendar { $0.seconds - $0.seconds % 60 }
         case .hour: return calendar { $0.seconds - $0.seconds % 3600 }
         case .day: return calendar { $0.seconds - $0.seconds % 86_400 }
@@ -110,7 +118,7 @@ enum Function: String, Sendable {
         return GeoPoint(longitude: longitude, latitude: latitude)
     }
 
-    /// A negative offset or length counts from the end.
+    /// A negative offset or length counts from the end. An offset outside the text gives nothing.
     private func substring(of text: [UInt8], _ arguments: [Datum]) throws(QueryError) -> [UInt8] {
         func integer(_ place: Int) throws(QueryError) -> Int {
             guard case .number(let number) = arguments[place], number.magnitude < 1e15 else {
@@ -119,7 +127,8 @@ enum Function: String, Sendable {
             return Int(number)
         }
         let (offset, length) = (try integer(1), try integer(2))
-        let rest = offset < 0 ? text.suffix(-offset) : text.dropFirst(offset)
+        let rest =
+            offset < 0 ? text.suffix(-offset > text.count ? 0 : -offset) : text.dropFirst(offset)
         return Array(length < 0 ? rest.dropLast(-length) : rest.prefix(length))
     }
 
@@ -135,7 +144,7 @@ enum Function: String, Sendable {
             guard kind == UInt8(ascii: "s"), let argument = arguments.popFirst() else {
                 throw QueryError("format takes %%, and an argument for each %s")
             }
-            result += argument.text ?? Array("(null)".utf8)
+            result += argument == .null ? Array("(null)".utf8) : argument.text ?? []
         }
         return result
     }

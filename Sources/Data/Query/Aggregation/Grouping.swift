@@ -19,81 +19,71 @@ struct Reducer: Sendable {
     var order: SortKey?
 }
 
-/// A column to sort by.
-struct SortKey: Sendable {
-    let column: Int
-    var isDescending = false
-}
-
 /// What a reducer has seen of one group.
 private struct Reduction: Sendable {
     private var (count, sum, squares) = (0, 0.0, 0.0)
-    /// The numbers, a sample, the distinct values in order, or the best value and its sort key.
+    /// The numbers, a sample, the distinct values in order, or the best value and any sort key.
     private var kept: [Datum] = []
     /// Looked up and never iterated.
     private var distinct: Set<Datum> = []
 
     /// Returns about how many bytes it has grown by.
     mutating func add(_ row: DataRow, _ reducer: Reducer) -> Int {
-        let value = row[reducer.column] ?? .null
+        // As in Redis, an average is over all rows, also those without a number.
+        if reducer.kind == .count || reducer.kind == .avg { count += 1 }
+        let isFirstOfAll = reducer.kind == .first && reducer.order == nil
+        guard let value = row[reducer.column] ?? (isFirstOfAll ? .null : nil) else { return 0 }
         switch reducer.kind {
-        case .count: count += 1
-        case .sum, .avg, .min, .max, .stddev, .quantile:
-            let before = kept.count
-            for case let number? in value.items.map(\.number) { add(number, reducer.kind) }
-            return (kept.count - before) * Datum.overhead
-        case .distinct, .aboutDistinct, .tolist:
-            let new = (reducer.kind == .tolist ? value.items : [value]).filter {
-                $0 != .null && distinct.insert($0.key).inserted
-            }
-            kept += new
-            return new.reduce(0) { $0 + $1.size + Datum.overhead }
-        case .first:
-            let key = reducer.order.flatMap { row[$0.column] } ?? .null
-            guard
-                kept.isEmpty
-                    || key.precedes(kept[1], isDescending: reducer.order?.isDescending == true)
-                        == true
-            else { return 0 }
-            return value.size + key.size
-                - exchange(&kept, with: [value, key]).reduce(0) { $0 + $1.size }
-        case .sample where value != .null:
+        case .count: break
+        case .sum, .avg: sum += value.number ?? 0
+        case .min, .max:
+            guard let number = value.number else { break }
+            sum = count == 0 ? number : reducer.kind == .min ? min(sum, number) : max(sum, number)
             count += 1
-            guard kept.count == Int(reducer.parameter) else {
-                kept.append(value)
-                return value.size
+        case .stddev:
+            for case let number? in value.items.map(\.number) {
+                // Welford's method, which does not subtract large sums.
+                let mean = count == 0 ? 0 : sum / Double(count)
+                (count, sum) = (count + 1, sum + number)
+                squares += (number - mean) * (number - sum / Double(count))
             }
+        case .quantile: return keep(value.items.compactMap(\.number).map(Datum.number))
+        case .distinct, .aboutDistinct, .tolist:
+            let given = reducer.kind == .tolist ? value.items : value == .null ? [] : [value]
+            return 2 * keep(given.filter { distinct.insert($0.key).inserted })
+        case .first:
+            let key = reducer.order.flatMap { row[$0.column] }.flatMap { $0 == .null ? nil : $0 }
+            guard kept.isEmpty || reducer.order?.places(key, before: kept.dropFirst().first) == true
+            else { return 0 }
+            let replacedSize = Datum.list(exchange(&kept, with: [])).size - Datum.overhead
+            return keep([value] + (key.map { [$0] } ?? [])) - replacedSize
+        case .sample:
+            count += 1
+            guard kept.count == Int(reducer.parameter) else { return keep([value]) }
             var random = SeededRandom(seed: UInt64(count))
             let place = Int.random(in: 0..<count, using: &random)
             if place < kept.count { return value.size - exchange(&kept[place], with: value).size }
-        case .sample: break
         }
         return 0
     }
 
-    private mutating func add(_ number: Double, _ kind: Reducer.Kind) {
-        let mean = count == 0 ? 0 : sum / Double(count)
-        count += 1
-        if kind == .min || kind == .max {
-            sum = count == 1 ? number : kind == .min ? min(sum, number) : max(sum, number)
-            return
-        }
-        sum += number
-        // Welford's method, which does not subtract large sums.
-        squares += (number - mean) * (number - sum / Double(count))
-        if kind == .quantile { kept.append(.number(number)) }
+    /// Returns their size.
+    private mutating func keep(_ values: [Datum]) -> Int {
+        kept += values
+        return values.reduce(0) { $0 + $1.size }
     }
 
     func result(_ reducer: Reducer) -> Datum {
         switch reducer.kind {
         case .count: return .number(Double(count))
-        case .sum, .min, .max: return .number(sum)
+        case .sum: return .number(sum)
+        case .min, .max: return .number(sum.isInfinite ? 0 : sum)
         case .avg: return .number(count == 0 ? 0 : sum / Double(count))
         case .stddev: return .number(count < 2 ? 0 : (squares / Double(count - 1)).squareRoot())
         case .quantile:
-            let rank = Int((reducer.parameter * Double(count)).rounded(.up))
+            let rank = Int((reducer.parameter * Double(kept.count)).rounded(.up))
             return .number(
-                kept.compactMap(\.number).sorted().dropFirst(max(0, rank - 1)).first ?? .nan)
+                kept.compactMap(\.number).sorted().dropFirst(max(0, rank - 1)).first ?? 0)
         case .distinct, .aboutDistinct: return .number(Double(kept.count))
         case .tolist, .sample: return .list(kept)
         case .first: return kept.first ?? .null
@@ -129,16 +119,17 @@ struct Grouping: Sendable {
                 combinations.count * given.count * combinations[0].count * Datum.overhead, of: &work
             )
             combinations = combinations.flatMap { start in
-                (given.isEmpty ? [.null] : given).map { start + [$0.key] }
+                (given.isEmpty ? [.null] : given).map { start + [$0] }
             }
         }
         for values in combinations where size <= sizeMax {
             let ownSize = values.reduce(0) { $0 + $1.size }
             try Expression.spend(
                 reducers.reduce(ownSize) { $0 + (row[$1.column] ?? .null).size }, of: &work)
-            let place = places[values] ?? groups.count
+            let keys = values.map(\.key)
+            let place = places[keys] ?? groups.count
             if place == groups.count {
-                places[values] = place
+                places[keys] = place
                 groups.append((values, reducers.map { _ in Reduction() }))
                 size += ownSize + (2 + reducers.count) * Datum.overhead
             }

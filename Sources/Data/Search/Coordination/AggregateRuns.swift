@@ -10,7 +10,8 @@ internal import MartletRESP
 ///
 /// A cursor stays on the node that has made it, whose number is the upper half of its ID. Other
 /// nodes forward to that, from feature level 6 on: "martlet.cursor", the index's ID, the cursor's,
-/// and the number of rows. That is 0 for the usual number, and negative to delete the cursor.
+/// the version of RESP, and the number of rows. That is 0 for the usual number, and negative to
+/// delete the cursor.
 struct AggregateRuns {
     static let command = Array("martlet.cursor".utf8)
 
@@ -34,9 +35,7 @@ struct AggregateRuns {
             request.searchArguments[...], of: request.search, on: index, ranks: 0..<Int.max, call,
             page)
         let id = Int64(host.number.rawValue) << 32 | Int64(call.token >> 32)
-        read(
-            Cursors.Cursor(progress: progress, version: call.version), as: id, hold: call.hold,
-            done: done)
+        read(progress, as: id, in: call.version, hold: call.hold, done: done)
     }
 
     func useCursor(_ call: QueryCall, done: @escaping (Reply) -> Void) throws(CommandFailure) {
@@ -44,13 +43,16 @@ struct AggregateRuns {
         guard let id = Int64(decimal: words[2]) else { throw CommandFailure("ERR Bad cursor ID") }
         var count: Int64 = Keyword(words[0]) == "del" ? -1 : 0
         if words.count > 3 {
-            guard words.count == 5, Keyword(words[3]) == "count",
-                let given = Int64(decimal: words[4]), given >= 0
-            else { throw CommandFailure("ERR syntax error") }
+            guard words.count == 5, Keyword(words[3]) == "count" else {
+                throw CommandFailure("ERR syntax error")
+            }
+            guard let given = Int64(decimal: words[4]), given >= 0 else {
+                throw CommandFailure("ERR Bad value for COUNT")
+            }
             count = given
         }
-        let request =
-            [Self.command] + [Int64(call.index.id), id, count].map { [UInt8](decimal: $0) }
+        let numbers = [Int64(call.index.id), id, Int64(call.version.rawValue), count]
+        let request = [Self.command] + numbers.map { [UInt8](decimal: $0) }
         let node = NodeNumber(rawValue: UInt16(clamping: id >> 32))
         guard node != host.number, host.canReach(node) else { return serve(request, done: done) }
         try service.requireLevel(for: "FT.CURSOR")
@@ -63,7 +65,8 @@ struct AggregateRuns {
 
     func serve(_ words: [[UInt8]], done: @escaping (Reply) -> Void) {
         let numbers = words.dropFirst().compactMap { Int64(decimal: $0) }
-        guard numbers.count == 3, case let (id, count) = (numbers[1], Int(numbers[2])),
+        guard numbers.count == 4, case let (id, count) = (numbers[1], Int(numbers[3])),
+            let version = RESPVersion(rawValue: UInt8(clamping: numbers[2])),
             case let nowMs = nowMs,
             let cursor = cursors.update({
                 $0.take(id, ofIndex: UInt32(clamping: numbers[0]), nowMs: nowMs)
@@ -73,19 +76,20 @@ struct AggregateRuns {
                 .error(numbers.last == -1 ? "ERR Cursor does not exist" : "ERR Cursor not found"))
         }
         guard count >= 0 else { return done(.ok) }
-        cursor.progress.update { $0.consumer.count = count > 0 ? count : $0.consumer.count }
-        read(cursor, as: id, hold: { _ in true }, done: done)
+        cursor.update { $0.consumer.count = count > 0 ? count : $0.consumer.count }
+        read(cursor, as: id, in: version, hold: { _ in true }, done: done)
     }
 
     /// A cursor ends with any failure.
     private func read(
-        _ cursor: Cursors.Cursor, as id: Int64, hold: @escaping (Int) -> Bool,
+        _ cursor: Cursors.Cursor, as id: Int64, in version: RESPVersion,
+        hold: @escaping (Int) -> Bool,
         done: @escaping (Reply) -> Void
     ) {
         func reply() {
             host.compute {
-                cursor.progress.update { progress in
-                    Result { () throws(QueryError) in try progress.takeReply(in: cursor.version) }
+                cursor.update { progress in
+                    Result { () throws(QueryError) in try progress.takeReply(in: version) }
                 }
             } done: { result in
                 switch result {
@@ -105,18 +109,15 @@ struct AggregateRuns {
                 }
             }
         }
-        if cursor.progress.update({ $0.consumer.aggregation.readyCount > $0.consumer.count ?? .max }
-        ) {
-            return reply()
-        }
-        service.advance(cursor.progress, hold: hold) { failure in
+        if cursor.update({ $0.consumer.isFull }) { return reply() }
+        service.advance(cursor, hold: hold) { failure in
             if let failure { done(.error(failure.text)) } else { reply() }
         }
     }
 }
 
 extension QueryProgress<AggregatePage> {
-    /// - Returns: also whether rows are left; nil without a cursor.
+    /// - Returns: also whether the cursor stays, as it does after a full page; nil without one.
     fileprivate mutating func takeReply(in version: RESPVersion) throws(QueryError) -> (
         Reply, Bool?
     ) {
@@ -124,12 +125,9 @@ extension QueryProgress<AggregatePage> {
         {
             try consumer.aggregation.finish()
         }
-        let rows = consumer.aggregation.takeReply(
-            count: consumer.count ?? .max, matchCount: total ?? 0, in: version)
+        let staysOpen = consumer.count == nil ? nil : consumer.isFull || !consumer.isFinished
         return (
-            rows,
-            consumer.count == nil
-                ? nil : !consumer.isFinished || consumer.aggregation.readyCount > 0
+            consumer.aggregation.takeReply(count: consumer.count ?? .max, in: version), staysOpen
         )
     }
 }

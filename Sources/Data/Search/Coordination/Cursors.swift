@@ -1,13 +1,9 @@
 internal import MartletObjects
 internal import MartletQuery
-internal import MartletRESP
 
 /// The paused aggregations of a node. Any of its loops may go on with one.
 struct Cursors: Sendable {
-    struct Cursor: Sendable {
-        let progress: Locked<QueryProgress<AggregatePage>>
-        let version: RESPVersion
-    }
+    typealias Cursor = Locked<QueryProgress<AggregatePage>>
 
     private static let (countMax, sizeMax) = (128, 128 << 20)
 
@@ -16,7 +12,7 @@ struct Cursors: Sendable {
     /// Returns false if there is no room for it.
     mutating func store(_ cursor: Cursor, as id: Int64, nowMs: UInt64) -> Bool {
         removeIdle(nowMs: nowMs)
-        let (size, idleMs) = cursor.progress.update {
+        let (size, idleMs) = cursor.update {
             ($0.consumer.size, $0.consumer.aggregation.request.cursor?.idleMs ?? 0)
         }
         guard paused.count < Self.countMax, paused.reduce(size, { $0 + $1.size }) <= Self.sizeMax
@@ -28,7 +24,7 @@ struct Cursors: Sendable {
     mutating func take(_ id: Int64, ofIndex indexID: UInt32, nowMs: UInt64) -> Cursor? {
         removeIdle(nowMs: nowMs)
         let place = paused.firstIndex {
-            $0.id == id && $0.cursor.progress.update { $0.index.id == indexID }
+            $0.id == id && $0.cursor.update { $0.index.id == indexID }
         }
         return place.map { paused.remove(at: $0).cursor }
     }

@@ -62,9 +62,9 @@ struct AggregatePage: MatchConsumer {
     var sources: [[UInt8]]? { aggregation.request.sources }
     var size: Int { aggregation.size }
 
-    var hasEnough: Bool {
-        aggregation.isSatisfied || aggregation.readyCount > count ?? .max && size > Self.aheadSize
-    }
+    /// Whether the rows of a cursor's next reply are ready.
+    var isFull: Bool { aggregation.readyCount >= count ?? .max }
+    var hasEnough: Bool { aggregation.isSatisfied || isFull && size > Self.aheadSize }
 
     mutating func add(_ hit: Hit, _ contents: KeyContents) throws(CommandFailure) {
         do {
