@@ -54,7 +54,7 @@ public struct AggregateRequest: Sendable {
             searchArguments.append(name)
         case "addscores": addsScores = true
         case "scorer": scorer = [name, try reader.value()]
-        case "dialect", "timeout", "language", "slop":
+        case "dialect", "timeout", "language", "slop", "format":
             searchArguments += [name, try reader.value()]
         case "params", "inkeys", "infields":
             let items = try reader.list()
@@ -85,7 +85,6 @@ public struct AggregateRequest: Sendable {
             let index = currentArrangement()
             arrangements[index].offset = try reader.integer(in: 0...Int(Int32.max))
             arrangements[index].count = try reader.integer(in: 0...Int(Int32.max))
-        case "format": if !reader.skip("string") { throw .unsupported("FORMAT other than STRING") }
         case "withscores", "withsortkeys", "withpayloads", "explainscore", "nocontent", "expander",
             "payload", "return", "summarize", "highlight":
             throw QueryError("\(reader.name) is not supported on FT.AGGREGATE")
@@ -99,13 +98,9 @@ public struct AggregateRequest: Sendable {
             throw QueryError("expressions have at most \(Self.expressionsSizeMax) bytes together")
         }
         return try ExpressionParser.parse(text) { name throws(QueryError) in
-            try columns.column(toRead: name)
+            try columns.column(
+                toRead: name, else: "Property `\(name.shown)` not loaded nor in pipeline")
         }
-    }
-
-    /// - Parameter name: with or without its `@`.
-    private mutating func column(named name: [UInt8]) throws(QueryError) -> Int {
-        try columns.column(toRead: name.withoutAtSign)
     }
 
     private mutating func readLoads(_ reader: inout ArgumentReader) throws(QueryError) {
@@ -119,9 +114,9 @@ public struct AggregateRequest: Sendable {
 
     private mutating func readGrouping(_ reader: inout ArgumentReader) throws(QueryError) {
         var (names, keys, reducers) = ([[UInt8]](), [Int](), [Reducer]())
-        for name in try reader.list() {
-            keys.append(try column(named: name))
-            names.append(name.withoutAtSign)
+        for name in try reader.list().map(\.withoutAtSign) {
+            keys.append(try columns.column(toRead: name, else: "No such property `\(name.shown)`"))
+            names.append(name)
         }
         while reader.skip("reduce") {
             let (function, arguments) = (try reader.value(), try reader.list())
@@ -148,7 +143,10 @@ public struct AggregateRequest: Sendable {
         let misuse = QueryError("Bad arguments for \(name.uppercased())")
         if kind != .count {
             guard !arguments.isAtEnd else { throw misuse }
-            reducer.column = try column(named: arguments.value())
+            let name = try arguments.value().withoutAtSign
+            reducer.column = try columns.column(
+                toRead: name,
+                else: "Property is not present in document or pipeline: `\(name.shown)`")
         }
         if kind == .quantile || kind == .sample {
             guard let number = try? arguments.number(), number <= (kind == .quantile ? 1 : 1000)
@@ -166,8 +164,10 @@ public struct AggregateRequest: Sendable {
 
     private mutating func readSortKey(_ reader: inout ArgumentReader) throws(QueryError) -> SortKey
     {
-        SortKey(
-            column: try column(named: reader.value()),
+        let name = try reader.value().withoutAtSign
+        return SortKey(
+            column: try columns.column(
+                toRead: name, else: "Property `\(name.shown)` not loaded nor in schema"),
             isDescending: !reader.skip("asc") && reader.skip("desc"))
     }
 

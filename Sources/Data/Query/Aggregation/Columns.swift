@@ -31,6 +31,7 @@ struct Columns: Sendable {
     private var loadsAll = false
     /// What becomes `loads` once the query is parsed.
     private var wanted: [(column: Int, source: [UInt8], origin: Origin)] = []
+    private var implied: [(name: [UInt8], failure: QueryError)] = []
     private var loads: [Load] = []
 
     // MARK: Naming
@@ -53,11 +54,14 @@ struct Columns: Sendable {
     }
 
     /// A step can read a field of the schema without a `LOAD`.
-    mutating func column(toRead name: [UInt8]) throws(QueryError) -> Int {
+    ///
+    /// - Parameter failure: the message if there is no such property. Redis has one for each step.
+    mutating func column(toRead name: [UInt8], else failure: @autoclosure () -> String)
+        throws(QueryError) -> Int
+    {
         if let entry = named.first(where: { $0.name == name }) { return entry.column }
-        guard !isGrouped else {
-            throw QueryError("Property `\(name.shown)` not loaded nor in pipeline")
-        }
+        guard !isGrouped else { throw QueryError(failure()) }
+        if !loadsAll { implied.append((name, QueryError(failure()))) }
         return try add(name, loadsAll ? .loadAll : .implied)
     }
 
@@ -101,9 +105,11 @@ struct Columns: Sendable {
         // The query's own values are shown unasked, and first.
         let own = [search.showsScores ? Array("__score".utf8) : nil, search.vector?.distanceName]
         for case let name? in own where !isGrouped {
-            _ = try column(toRead: name)
+            if !named.contains(where: { $0.name == name }) { _ = try add(name, .load) }
             named = named.filter { $0.name == name } + named.filter { $0.name != name }
         }
+        let known = own + [Array("__key".utf8)] + search.schema.fields.map(\.name)
+        for (name, failure) in implied where !known.contains(name) { throw failure }
         for (column, source, origin) in wanted {
             loads.append(try Self.load(source, origin, into: column, for: search))
         }
@@ -126,9 +132,6 @@ struct Columns: Sendable {
                 (origin == .implied || origin == .loadAll && search.schema.isJSON)
                 && field.has(.sortable) && !field.has(.unnormalized) && !field.has(.caseSensitive)
             return load
-        }
-        guard origin != .implied else {
-            throw QueryError("Property `\(name.shown)` not loaded nor in schema")
         }
         let isPath = search.schema.isJSON && name.first == UInt8(ascii: "$")
         return Load(
