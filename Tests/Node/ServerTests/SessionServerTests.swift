@@ -29,7 +29,7 @@ extension ProcessTests {
                 "role:master\r\n", "cluster_enabled:0\r\n", "# Keyspace\r\n", "used_memory:",
                 "used_cpu_user:", "connected_clients:1\r\n", "# Martlet\r\n", "shards:2\r\n",
             ] { #expect(info.contains(line), "\(line)") }
-            #expect(!info.contains("# Modules"))
+            #expect(info.contains("module:name=search,ver=21000,"))
             let two = try client.run("INFO", "cpu", "REPLICATION").text ?? ""
             #expect(two.hasPrefix("# Replication\r\n") && two.contains("\r\n\r\n# CPU\r\n"))
             #expect(try client.run("INFO", "nothing").text == "")

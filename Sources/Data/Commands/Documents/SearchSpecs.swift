@@ -71,9 +71,11 @@ extension Operation {
 }
 
 extension Reply {
-    /// For `MODULE LIST`: the modules whose commands are built in, and the versions they follow.
+    /// The modules whose commands are built in, and the versions they follow.
+    public static let moduleVersions = [("search", Int64(21_000)), ("ReJSON", 20_800)]
+    /// For `MODULE LIST`.
     public static let modules = Reply.array(
-        [("search", 21_000), ("ReJSON", 20_800)].map { (name: String, version: Int64) in
+        moduleVersions.map { name, version in
             .map([
                 .bulk("name"), .bulk(name), .bulk("ver"), .integer(version), .bulk("path"),
                 .bulk(""), .bulk("args"), .array([]),

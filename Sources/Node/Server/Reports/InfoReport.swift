@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletPlacement
@@ -16,9 +17,9 @@ struct InfoReport {
 
         private var isDefault: Bool {
             switch self {
-            case .modules, .commandstats, .latencystats: false
+            case .commandstats, .latencystats: false
             case .server, .clients, .memory, .persistence, .stats, .replication, .cpu,
-                .errorstats, .cluster, .keyspace, .martlet:
+                .modules, .errorstats, .cluster, .keyspace, .martlet:
                 true
             }
         }
@@ -89,8 +90,10 @@ struct InfoReport {
         case .stats: stats
         case .replication: replication
         case .cpu: processor
-        // There are none.
-        case .modules: []
+        case .modules:
+            Reply.moduleVersions.map {
+                ("module", "name=\($0),ver=\($1),api=1,filters=0,usedby=[],using=[],options=[]")
+            }
         case .commandstats: commands
         case .latencystats: latencies
         case .errorstats: errors
