@@ -16,6 +16,8 @@ struct Hit: Sendable {
 struct Ranking: Sendable {
     private let order: SearchRequest.Order
     private let isDescending: Bool
+    /// Whether equal scores go by distance.
+    private let isNearest: Bool
     private let countMax: Int
     /// In order after `trim`.
     private(set) var hits: [Hit] = []
@@ -29,6 +31,7 @@ struct Ranking: Sendable {
     init(selecting request: SearchRequest) {
         let nearest = request.vector?.count
         order = nearest == nil ? request.order : .distance
+        isNearest = nearest != nil
         isDescending = nearest == nil && request.isDescending
         countMax = request.page.isEmpty ? 0 : nearest ?? request.page.upperBound
         if let bytes = request.previous {
@@ -40,6 +43,7 @@ struct Ranking: Sendable {
     /// For the order of the reply.
     init(sorting request: SearchRequest) {
         (order, isDescending, countMax) = (request.order, request.isDescending, .max)
+        isNearest = request.vector?.count != nil
     }
 
     mutating func add(_ hit: Hit) {
@@ -75,6 +79,7 @@ struct Ranking: Sendable {
         switch order {
         case .key: break
         case .score where left.score != right.score: return left.score > right.score
+        case .score where !isNearest: break
         case .score, .distance:
             guard left.distance != right.distance else { break }
             guard let first = left.distance, let second = right.distance else {

@@ -79,7 +79,13 @@ public final class SearchService: QueryService {
                     .integer(progress.indexedShare < 1 ? 1 : 0),
                     .bulk("percent_indexed"), .double(progress.indexedShare), .bulk("Index Errors"),
                     .map([.bulk("indexing failures"), .integer(Int64(progress.invalidCount))]),
-                ] + Self.absentStatistics.flatMap { [.bulk($0), .integer(0)] }
+                ]
+                + Self.absentStatistics.flatMap {
+                    [
+                        .bulk($0),
+                        $0.hasSuffix("_mb") || $0.hasSuffix("_avg") ? .double(0) : .integer(0),
+                    ]
+                }
             return .map(
                 [.bulk("index_name"), .bulk(call.index.name)]
                     + progress.index.schema.description(in: call.version) + figures)

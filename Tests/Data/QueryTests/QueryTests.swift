@@ -154,7 +154,8 @@ import Testing
         ("@tags:{''}", "INDEXEMPTY"), ("dog=>{$slop:-2}", "Invalid value"),
         ("dog=>{$x:1}", "attribute x"),
 
-        ("%%dog%", "expected '%'"), ("*=>[KNN 1 @v $missing]", "missing"),
+        ("@year>>1", "comparison"), ("%%dog%", "expected '%'"),
+        ("*=>[KNN 1 @v $missing]", "missing"),
         (String(repeating: "(", count: 10_000), "Syntax error"),
     ]
 

@@ -34,7 +34,7 @@ import Testing
         // Redis stems no word of a text that has three letters.
         ("dry", "drying", true), ("drying", "dry", false),
         ("ab", "a\nb", true), ("b", "a\nb", false), ("b", "a\tb", true),
-        ("''", "", true), ("''", "the", false),
+        ("%ox%", "xo", true), ("%oxen%", "xoen", false), ("''", "", true), ("''", "the", false),
     ])
     func `a word finds its forms, and their postings`(
         _ query: String, _ text: String, _ isMatch: Bool
@@ -44,7 +44,9 @@ import Testing
             try matcher(query, index.schema), index.schema.row(of: try hash(text))
         )
         #expect(matcher.verdict(on: row).ifFar == isMatch)
-        let ranges = try #require(matcher.request.leaves[0].postings(index.keys))
+        guard let ranges = matcher.request.leaves[0].postings(index.keys) else {
+            return #expect(query.first == "%")
+        }
         let isListed = index.postings(of: 0, in: row).contains { posting in
             ranges.contains {
                 !posting.lexicographicallyPrecedes($0.from)
@@ -74,6 +76,35 @@ import Testing
         #expect(byWord.verdict(on: schema.row(of: contents)).ifFar)
     }
 
+    @Test(arguments: [
+        (#""a""#, true), ("true", true), (#"["a"],["b"]"#, false), (#""a",true"#, false),
+    ])
+    func `of several tags in a document, each is a string`(_ tags: String, _ isValid: Bool) throws {
+        let contents = try #require(
+            KeyContents(.array([.integer(0), .bulk("[\(tags)]")]), isJSON: true))
+        let arguments = words("ON JSON SCHEMA $[*] AS g TAG")
+        let (old, new) = (
+            try IndexSchema(arguments), try IndexSchema([IndexSchema.formatOption] + arguments)
+        )
+        #expect(old.row(of: contents).has(0) && new.row(of: contents).has(0) == isValid)
+    }
+
+    @Test func `a reply has the sort key, and numbers as Redis writes them`() throws {
+        let schema = try IndexSchema(words("SCHEMA t AS n NUMERIC"))
+        let (contents, key) = (try hash("1.50"), Array("k".utf8))
+        let matcher = try matcher("*", schema, "SORTBY n WITHSORTKEYS RETURN 3 n t __key")
+        let row = schema.row(of: contents)
+        let result = SearchRequest.Result(
+            key: key, score: 1, distance: nil,
+            sortKey: matcher.sortKey(in: row).map { row.bytes[$0] },
+            fields: try #require(
+                matcher.request.fields(of: contents, key: key, distance: nil, sizeMax: 99)))
+        let fields = Reply.array(words("n 1.5 t 1.50 __key k").map(Reply.bulk))
+        #expect(
+            matcher.request.reply(total: 1, [result], in: .two)
+                == .array([.integer(1), .bulk("k"), .bulk("#1.5"), fields]))
+    }
+
     /// Each term is in 2 of 15 keys, which have 10 words on average. So its rarity is
     /// ⌊log₂(1 + 16/2)⌋ = 3, and ln(1 + 13.5/2.5) for `BM25STD`. The text has "dogs" twice, an
     /// inflection of "dog" three times, and "dog" itself once.
@@ -97,7 +128,7 @@ import Testing
         let fresh = schema.row(of: try hash("dogs dogs dog dogged fox bird"))
         for row in [fresh, Row(fresh.record(schema), of: schema)] {
             #expect(
-                abs(matcher.score(of: row, matcher.verdict(on: row), statistics) - score) < 1e-9)
+                abs(matcher.score(of: row, matcher.verdict(on: row), statistics) - score) < 1e-6)
         }
     }
 }

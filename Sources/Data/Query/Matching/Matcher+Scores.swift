@@ -47,8 +47,8 @@ public struct TextStatistics: Sendable {
 }
 
 extension Matcher {
-    /// The parameters k₁ and b of BM25, as Redis has them.
-    private static let (saturation, lengthShare) = (1.2, 0.5)
+    /// The parameters k₁ and b of BM25, with the precision that Redis has.
+    private static let (saturation, lengthShare) = (Double(Float(1.2)), 0.5)
 
     /// What a predicate that holds adds to a score.
     private struct Share {
@@ -72,7 +72,12 @@ extension Matcher {
         -> Double
     {
         let (scorer, schema) = (request.scorer, request.schema)
-        guard request.isScored, scorer != .constant else { return schema.score }
+        guard scorer != .constant else { return schema.score }
+        guard request.isScored else {
+            // The matches of a filter differ only in this, which needs no statistics.
+            guard request.ranksFilter else { return schema.score }
+            return 1 / max(row.peakFrequency ?? peakFrequency(of: row), 1)
+        }
         let length =
             scorer == .standardBM25
             ? row.length(schema) / max(statistics.meanLength, .leastNormalMagnitude)
@@ -173,8 +178,10 @@ extension Matcher {
         let all = max(context.statistics.keyCount, 1)
         let keyCount = keyCount.map { min(max($0, 1), all) }
         if request.scorer == .standardBM25 {
-            let rarity = keyCount.map { naturalLogarithm(1 + (all - $0 + 0.5) / ($0 + 0.5)) } ?? 1
-            return rarity * frequency * (Self.saturation + 1) / (frequency + context.damping)
+            let ratio = keyCount.map { 1 + Float(all - $0 + 0.5) / Float($0 + 0.5) }
+            let rarity = ratio.map { naturalLogarithm(Double($0)) } ?? 1
+            return rarity * frequency * Double(Float(Self.saturation) + 1)
+                / (frequency + context.damping)
         }
         guard request.scorer != .dismax else { return frequency }
         let rarity = keyCount.map { Double((1 + (all + 1) / $0).exponent) } ?? 1

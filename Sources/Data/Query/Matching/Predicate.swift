@@ -28,6 +28,11 @@ public struct Predicate: Sendable {
 
     init(_ kind: Kind, _ parts: [Predicate] = []) { (self.kind, self.parts) = (kind, parts) }
 
+    /// The vector ranges that every match must be within.
+    var requiredRangeCount: Int {
+        kind == .isNear ? 1 : kind == .all ? parts.reduce(0) { $0 + $1.requiredRangeCount } : 0
+    }
+
     /// Whether a word outside a negation counts towards the score.
     func ranksText(_ schema: IndexSchema) -> Bool {
         if case .term(_, let fields) = kind { return schema.fields[fields[0]].isText }
@@ -126,12 +131,15 @@ struct TermPattern: Sendable {
     }
 }
 
-/// The terms within a Levenshtein distance of one, counted in characters.
+/// The terms within a Levenshtein distance of one, counted in characters. As in Redis, such a term
+/// may have one more character, if it is then still that near to a prefix.
 struct FuzzyTerm: Sendable {
     let characters: [Unicode.Scalar]
     private let distance: Int
+    private let findsEmptyText: Bool
 
-    init(_ term: [UInt8], distance: Int) {
+    init(_ term: [UInt8], distance: Int, findsEmptyText: Bool) {
+        self.findsEmptyText = findsEmptyText
         (characters, self.distance) = (
             Array(String(decoding: term, as: UTF8.self).unicodeScalars), distance
         )
@@ -139,10 +147,13 @@ struct FuzzyTerm: Sendable {
 
     func matches(_ term: ArraySlice<UInt8>) -> Bool {
         let count = term.count { !UTF8.isContinuation($0) }
-        guard abs(count - characters.count) <= distance else { return false }
+        guard abs(count - characters.count) <= distance, count > 0 || findsEmptyText else {
+            return false
+        }
         // The distances of its prefixes from what was read of the other.
-        var row = Array(0...characters.count)
+        var (row, wasNear) = (Array(0...characters.count), false)
         for other in String(decoding: term, as: UTF8.self).unicodeScalars {
+            wasNear = row[characters.count] <= distance
             var diagonal = row[0]
             row[0] += 1
             for (place, own) in characters.enumerated() {
@@ -151,6 +162,6 @@ struct FuzzyTerm: Sendable {
                 (diagonal, row[place + 1]) = (row[place + 1], best)
             }
         }
-        return row[characters.count] <= distance
+        return row[characters.count] <= distance || wasNear && row.contains { $0 <= distance }
     }
 }

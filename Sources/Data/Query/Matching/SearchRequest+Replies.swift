@@ -12,8 +12,8 @@ extension SearchRequest {
         guard !showsAll, var names = schema.sources else { return nil }
         for output in outputs {
             switch output.source {
-            case .distance: break
-            case .field(let name): names.append(name)
+            case .key, .distance: break
+            case .field(let name, _), .lowercased(let name): names.append(name)
             case .path(let path):
                 guard let member = path.member else { return nil }
                 names.append(member)
@@ -25,14 +25,23 @@ extension SearchRequest {
     /// The names and values of one result. Nil if they would exceed `sizeMax` bytes.
     ///
     /// - Parameter distance: nil for a key without a vector.
-    public func fields(of contents: KeyContents, distance: Float?, sizeMax: Int) -> [Reply]? {
+    public func fields(of contents: KeyContents, key: [UInt8], distance: Float?, sizeMax: Int)
+        -> [Reply]?
+    {
         guard showsContents else { return [] }
         var (items, room) = ([Reply](), sizeMax)
         for output in outputs {
             let value: [UInt8]? =
                 switch output.source {
-                case .distance: distance.map { generalFormat(Double($0), digits: 12) }
-                case .field(let name): contents.field(named: name)?.value
+                case .key: key
+                case .distance: distance.flatMap { Datum.number(Double($0)).text }
+                case .field(let name, let isNumeric):
+                    contents.field(named: name).flatMap { field in
+                        let number = isNumeric ? Double(text: field.value) : nil
+                        return number.map { Datum.number($0).text } ?? field.value
+                    }
+                case .lowercased(let name):
+                    contents.field(named: name).map { Tokenizer.lowercased($0.value[...]) }
                 case .path(let path):
                     text(at: path, of: contents, sizeMax: room, sharers: outputs.count)
                 }
@@ -46,7 +55,7 @@ extension SearchRequest {
             let text = showsAllMatches ? "[".utf8 + document.bytes + "]".utf8 : document.bytes
             return items + [.bulk("$"), .bulk(text)]
         }
-        for field in contents.fields where field.name != outputs.first?.name {
+        for field in contents.fields where !outputs.contains(where: { $0.name == field.name }) {
             items += [.bulk(field.name), .bulk(field.value)]
         }
         return items
@@ -74,13 +83,29 @@ extension SearchRequest {
         }
     }
 
+    /// For `WITHSORTKEYS`: `#` and a number, or `$` and a text.
+    private func sortKey(of result: Result) -> Reply {
+        var number = order == .distance ? result.distance.map(Double.init) : nil
+        if case .field(let field) = order, let bytes = result.sortKey {
+            guard schema.fields[field].hasNumbers else { return .bulk(Array("$".utf8) + bytes) }
+            number = Double(ordered: bytes.reduce(0) { $0 << 8 | UInt64($1) })
+        }
+        return number.map { .bulk(Array("#".utf8) + generalFormat($0, digits: 17)) } ?? .null
+    }
+
     /// One key of the page.
     public struct Result: Sendable {
         let key: [UInt8]
         let score: Double
+        let distance: Float?
+        let sortKey: ArraySlice<UInt8>?
         let fields: [Reply]
 
-        public init(key: [UInt8], score: Double, fields: [Reply]) {
+        public init(
+            key: [UInt8], score: Double, distance: Float?, sortKey: ArraySlice<UInt8>?,
+            fields: [Reply]
+        ) {
+            (self.distance, self.sortKey) = (distance, sortKey)
             (self.key, self.score, self.fields) = (key, score, fields)
         }
     }
@@ -91,6 +116,7 @@ extension SearchRequest {
             for result in results {
                 items.append(.bulk(result.key))
                 if showsScores { items.append(.double(result.score)) }
+                if showsSortKeys { items.append(sortKey(of: result)) }
                 if showsContents { items.append(.array(result.fields)) }
             }
             return .array(items)
@@ -98,6 +124,7 @@ extension SearchRequest {
         let entries = results.map { result -> Reply in
             var items: [Reply] = [.simple("id"), .bulk(result.key)]
             if showsScores { items += [.simple("score"), .double(result.score)] }
+            if showsSortKeys { items += [.simple("sortkey"), sortKey(of: result)] }
             if showsContents { items += [.simple("extra_attributes"), .map(result.fields)] }
             return .map(items + [.simple("values"), .array([])])
         }

@@ -138,17 +138,22 @@ private struct FieldValue {
             return count != nil
         }
         return matches.allSatisfy { match in
-            guard document.kind(of: match) == .array else { return add(match, of: document) }
-            return document.children(of: match).allSatisfy { add($0.value, of: document) }
+            guard document.kind(of: match) == .array else {
+                return add(match, of: document, isAlone: matches.count == 1)
+            }
+            return (matches.count == 1 || format == .first)
+                && document.children(of: match).allSatisfy {
+                    add($0.value, of: document, isAlone: false)
+                }
         }
     }
 
-    private mutating func add(_ value: Range<Int>, of document: JSONText) -> Bool {
+    private mutating func add(_ value: Range<Int>, of document: JSONText, isAlone: Bool) -> Bool {
         switch (document.kind(of: value), field.kind) {
         case (.null, _): return true
         case (.string, .tag), (.string, .text), (.string, .geo):
             return add(document.unescaped(value.inner))
-        case (.boolean, .tag): return add(document[value])
+        case (.boolean, .tag): return (isAlone || format == .first) && add(document[value])
         case (.number, .numeric):
             add(document.number(value)?.value ?? 0)
             return true
@@ -171,8 +176,7 @@ private struct FieldValue {
     private mutating func noteFirst(_ text: [UInt8]) {
         guard flags.insert(.present).inserted else { return }
         let start = text.prefix(Self.sortKeySizeMax)
-        let keepsCase =
-            !field.has(.sortable) || field.has(.unnormalized) || field.has(.caseSensitive)
+        let keepsCase = !field.sortsInLowerCase || field.path != nil && format > .first
         sortKey = keepsCase ? Array(start) : Tokenizer.lowercased(start)
     }
 }

@@ -46,6 +46,8 @@ public struct IndexField: Sendable {
         return min(max((isInflection ? weight / 5 : weight).rounded(.down), 1), Double(UInt32.max))
     }
 
+    var sortsInLowerCase: Bool { has(.sortable) && !has(.unnormalized) && !has(.caseSensitive) }
+
     var vectorFormat: VectorFormat? { if case .vector(let format) = kind { format } else { nil } }
 
     /// Whether its row and postings have numbers in place of terms.
@@ -130,7 +132,8 @@ public struct IndexField: Sendable {
         case .text(let weight): items += [.bulk("WEIGHT"), .double(weight)]
         case .vector(let format): items += format.description
         }
-        let keepsValue = has(.sortable) && (typeName == "NUMERIC" || has(.caseSensitive))
+        let keepsValue =
+            has(.sortable) && (typeName == "NUMERIC" || path != nil || !sortsInLowerCase)
         let names = Flag.allCases.filter { has($0) || $0 == .unnormalized && keepsValue }.map {
             Reply.bulk($0.rawValue)
         }

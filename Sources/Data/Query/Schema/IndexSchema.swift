@@ -10,7 +10,8 @@ public struct IndexSchema: Sendable {
     enum Format: Comparable {
         case first
         /// From feature level 6 on. Control characters end no word, an empty text has a term, and a
-        /// large text or tag does not leave its key out.
+        /// large text or tag does not leave its key out. Of several values in a document, none may be
+        /// an array or a Boolean, and documents sort by case.
         case second
     }
 
@@ -87,7 +88,7 @@ public struct IndexSchema: Sendable {
         case Keyword(Self.formatOption): (format, sixthLevelFeature) = (.second, reader.name)
         case "filter", "language_field", "score_field", "payload_field", "temporary", "indexall":
             throw .unsupported(reader.name)
-        default: throw QueryError("Unknown argument `\(reader.name)`")
+        default: throw reader.unknownOption
         }
     }
 

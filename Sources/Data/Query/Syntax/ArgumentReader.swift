@@ -30,9 +30,12 @@ extension Double {
 
 /// Reads the options of a command in order.
 struct ArgumentReader {
+    static let wrongType = "Could not convert argument to expected type"
+
     private var rest: ArraySlice<[UInt8]>
     /// The last word that `option` has returned.
-    private(set) var name = ""
+    var name: String { written.uppercased() }
+    private var written = ""
 
     init(_ arguments: ArraySlice<[UInt8]>) { rest = arguments }
 
@@ -44,35 +47,47 @@ struct ArgumentReader {
     }
 
     mutating func option() -> Keyword {
-        defer { name = rest.popFirst()?.shown.uppercased() ?? "" }
+        defer { written = rest.popFirst()?.shown ?? "" }
         return peek()
     }
+
+    var unknownOption: QueryError { QueryError("Unknown argument `\(written)`") }
+
+    private func failure(_ reason: String) -> QueryError {
+        QueryError("Bad arguments for \(name): \(reason)")
+    }
+
+    private var missingArgument: QueryError { failure("Expected an argument, but none provided") }
 
     mutating func skip(_ keyword: Keyword) -> Bool { peek() == keyword && option() == keyword }
 
     mutating func value() throws(QueryError) -> [UInt8] {
-        guard let value = rest.popFirst() else { throw QueryError("\(name) needs an argument") }
+        guard let value = rest.popFirst() else { throw missingArgument }
         return value
     }
 
     mutating func integer(in range: ClosedRange<Int>) throws(QueryError) -> Int {
-        guard let number = Int64(decimal: try value()).map(Int.init), range ~= number else {
-            throw QueryError(
-                "\(name) takes an integer from \(range.lowerBound) to \(range.upperBound)")
+        let bounds = "from \(range.lowerBound) to \(range.upperBound)"
+        guard let number = Int64(decimal: try value()).map(Int.init) else {
+            throw failure("\(Self.wrongType), an integer \(bounds)")
+        }
+        guard range ~= number else {
+            throw failure("Value is outside acceptable bounds, \(bounds)")
         }
         return number
     }
 
     mutating func number() throws(QueryError) -> Double {
         guard let number = Double(text: try value()), number.isFinite, number >= 0 else {
-            throw QueryError("\(name) takes a non-negative number")
+            throw failure("\(Self.wrongType), a non-negative number")
         }
         return number
     }
 
     /// A count, and so many arguments.
     mutating func list() throws(QueryError) -> ArraySlice<[UInt8]> {
-        let count = try integer(in: 0...max(0, rest.count - 1))
+        let count = try integer(in: 0...Int(Int32.max))
+        guard count <= rest.count else { throw missingArgument }
         defer { rest = rest.dropFirst(count) }
         return rest.prefix(count)
     }

@@ -52,9 +52,10 @@ extension QueryParser {
                 tags.append(keepsCase ? tag : Tokenizer.lowercased(tag[...]))
             }
         } while try skipTagSeparator()
-        if tags.contains([]), fields.contains(where: { !schema.fields[$0].has(.indexEmpty) }) {
-            throw .emptyValue
+        if fields.contains(where: { schema.fields[$0].has(.indexEmpty) }) {
+            acceptsEmptyTags = true
         }
+        guard acceptsEmptyTags || fields.isEmpty || !tags.contains([]) else { throw .emptyValue }
         if !tags.isEmpty {
             tags.sort { $0.lexicographicallyPrecedes($1) }
             let scored = tags.count <= Self.scoredTagsMax ? tags.map { [$0] } : [tags]
@@ -125,6 +126,14 @@ extension QueryParser {
         guard let sign = ["==", "!=", "<=", ">=", "<", ">"].first(where: { skip($0) }) else {
             return nil
         }
+        let written = query[peek(-2).range.upperBound..<token.range.lowerBound].trimmed
+        guard
+            written.elementsEqual(sign.utf8)
+                || written.dropLast().trimmed.elementsEqual(sign.utf8)
+                    && written.last == UInt8(ascii: "+")
+        else {
+            throw failure("expected a comparison")
+        }
         let bound = (isExclusive: sign.count == 1, value: try readNumber())
         let range = try add(
             from: sign.first == "<" ? (false, -.infinity) : bound,
@@ -159,12 +168,15 @@ extension QueryParser {
         _ unit: ArraySlice<UInt8>, in field: Int?
     ) throws(QueryError) -> Predicate {
         guard let unit = GeoUnit(rawValue: unit.shown.lowercased()) else {
-            throw QueryError("Invalid GeoFilter unit")
+            throw QueryError("Invalid GeoFilter unit: Unknown distance unit \(unit.shown)")
         }
-        guard let center = GeoPoint(longitude: place.longitude, latitude: place.latitude) else {
+        guard abs(place.longitude) <= 180, abs(place.latitude) <= 90 else {
             throw QueryError("Invalid GeoFilter lat/lon")
         }
         guard radius > 0 else { throw QueryError("Invalid GeoFilter radius") }
+        guard let center = GeoPoint(longitude: place.longitude, latitude: place.latitude) else {
+            return Predicate(.nothing)
+        }
         let area = GeoArea(center: center, shape: .circle(radius: radius * unit.meters))
         return try addLeaf(.area(area), in: fields(field, ofType: "GEO"))
     }
@@ -220,7 +232,7 @@ extension QueryParser {
     }
 
     private mutating func readVector(of field: Int?) throws(QueryError) {
-        guard vector == nil else { throw .unsupported("more than one vector clause in a query") }
+        if let vector { earlierRanges.append(vector) }
         guard let field, let format = schema.fields[field].vectorFormat else {
             throw failure("the field is not a VECTOR field of the index")
         }

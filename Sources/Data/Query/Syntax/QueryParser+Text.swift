@@ -81,7 +81,8 @@ extension QueryParser {
             throw failure("a fuzzy term has at most \(Self.patternSizeMax) bytes")
         }
         for _ in 0..<distance { try require("%") }
-        return try add(.fuzzy(FuzzyTerm(word, distance: distance)), in: textFields)
+        let term = FuzzyTerm(word, distance: distance, findsEmptyText: options.dialect > 1)
+        return try add(.fuzzy(term), in: textFields)
     }
 
     /// `ab*`, `*ab`, `*ab*` or `w'a?b*'`.

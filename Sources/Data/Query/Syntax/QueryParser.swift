@@ -35,8 +35,11 @@ struct QueryParser {
     private(set) var leaves: [Leaf] = []
     private(set) var terms: [Leaf] = []
     var vector: VectorClause?
+    var earlierRanges: [VectorClause] = []
     /// The text fields that all enclosing clauses name; nil if there is no such clause.
     var scope: [Int]?
+    /// After one field with `INDEXEMPTY`, Redis takes an empty tag for any field.
+    var acceptsEmptyTags = false
     lazy var stemmer = Stemmer()
     private var depth = 0
     private var substitutedSize = 0

@@ -18,8 +18,11 @@ public struct SearchRequest: Sendable {
     /// An item of `RETURN`.
     struct Output: Sendable {
         enum Source: Sendable {
-            case distance
-            case field([UInt8])
+            case key, distance
+            /// Of a hash. Redis reformats the value of a numeric field.
+            case field([UInt8], isNumeric: Bool)
+            /// What a hash with a sortable text or tag sorts by.
+            case lowercased([UInt8])
             case path(JSONPath)
         }
 
@@ -45,6 +48,8 @@ public struct SearchRequest: Sendable {
     /// An option that nodes below feature level 6 would refuse, if it has one.
     public private(set) var sixthLevelOption: String?
     public private(set) var vector: VectorClause?
+    /// The ranges before `vector`. Only an aggregation has any, and tests them itself.
+    private(set) var earlierRanges: [VectorClause] = []
     /// `INKEYS`. Looked up and never iterated.
     public private(set) var keys: Set<[UInt8]>?
     public private(set) var order = Order.score
@@ -58,6 +63,9 @@ public struct SearchRequest: Sendable {
     public private(set) var showsContents = true
     /// Whether scores are shown, or text decides the order.
     public private(set) var isScored = false
+    /// Whether a query without words is ordered as `TFIDF` would order it.
+    private(set) var ranksFilter = false
+    private(set) var showsSortKeys = false
     /// Those of `RETURN`, or what precedes the whole contents.
     private(set) var outputs: [Output] = []
     private(set) var showsAll = true
@@ -92,11 +100,23 @@ public struct SearchRequest: Sendable {
             predicate = all ?? predicate
         }
         (leaves, terms, vector) = (parser.leaves, parser.terms, parser.vector)
+        earlierRanges = parser.earlierRanges
+        guard
+            earlierRanges.isEmpty
+                || order == .key && predicate.requiredRangeCount == earlierRanges.count + 1
+        else {
+            throw .unsupported(
+                "more than one vector clause, other than ranges that all must match in FT.AGGREGATE,"
+            )
+        }
         showsAllMatches = pending.options.dialect > 2
         let ranksText = scorer != .constant && predicate.ranksText(schema)
         try resolveOrder(pending.sortName, ranksText: ranksText)
         try resolveOutputs(pending.returned)
         isScored = showsScores || order == .score && !page.isEmpty && ranksText
+        ranksFilter =
+            order == .score && scorer == .tfidf && !page.isEmpty && schema.format > .first
+            && !schema.textFields.isEmpty && ![.not, .isNear].contains(predicate.kind)
     }
 
     private mutating func readOption(_ reader: inout ArgumentReader, _ pending: inout Pending)
@@ -105,6 +125,7 @@ public struct SearchRequest: Sendable {
         switch reader.option() {
         case "nocontent": showsContents = false
         case "withscores": showsScores = true
+        case "withsortkeys": (showsSortKeys, sixthLevelOption) = (true, reader.name)
         case "martlet.bykey" where pending.isInternal: order = .key
         case "martlet.after" where pending.isInternal: previous = try reader.value()
         case "verbatim": pending.options.stems = false
@@ -127,14 +148,18 @@ public struct SearchRequest: Sendable {
         case "inorder":
             (pending.options.proximity.isOrdered, sixthLevelOption) = (true, reader.name)
         case "sortby":
+            guard pending.sortName == nil else {
+                throw QueryError("Multiple SORTBY steps are not allowed")
+            }
             pending.sortName = try reader.value()
             isDescending = !reader.skip("asc") && reader.skip("desc")
+            if reader.skip("max") { throw QueryError("SORTBY MAX is not supported by FT.SEARCH") }
         case "limit":
-            let offset = try reader.integer(in: 0...Self.resultsMax)
-            page = offset..<offset + (try reader.integer(in: 0...Self.resultsMax))
+            let offset = try reader.integer(in: 0...Int(Int32.max))
+            page = offset..<offset + (try reader.integer(in: 0...Int(Int32.max)))
             guard page.upperBound <= Self.resultsMax else {
                 throw QueryError(
-                    "LIMIT's offset and count must not exceed \(Self.resultsMax) together")
+                    "LIMIT exceeds maximum of \(Self.resultsMax), with its offset")
             }
         case "params":
             var rest = try reader.list()
@@ -147,7 +172,12 @@ public struct SearchRequest: Sendable {
                     throw QueryError("Duplicate parameter `\(name.shown)`")
                 }
             }
-        case "dialect": pending.options.dialect = try reader.integer(in: 1...4)
+        case "dialect":
+            guard !reader.isAtEnd else { throw QueryError("Need an argument for DIALECT") }
+            guard let dialect = try? reader.integer(in: 1...4) else {
+                throw QueryError("DIALECT requires a non negative integer >=1 and <= 4")
+            }
+            pending.options.dialect = dialect
         case "timeout": timeoutMs = UInt64(try reader.integer(in: 0...Int(Int32.max)))
         case "language": try reader.requireEnglish()
         case "scorer":
@@ -168,9 +198,10 @@ public struct SearchRequest: Sendable {
             sixthLevelOption = reader.name
             _ = try reader.value()
         case "summarize", "highlight", "expander", "explainscore", "payload", "withpayloads",
-            "withsortkeys", "format":
+            "withrawids", "format":
             throw .unsupported(reader.name)
-        default: throw QueryError("Unknown argument `\(reader.name)` of FT.SEARCH")
+        case "addscores": throw QueryError("ADDSCORES is not supported on FT.SEARCH")
+        default: throw reader.unknownOption
         }
     }
 
@@ -183,7 +214,9 @@ public struct SearchRequest: Sendable {
             let text = try reader.value()
             let isExclusive = text.first == UInt8(ascii: "(")
             guard let value = Double(text: text.dropFirst(isExclusive ? 1 : 0)) else {
-                throw QueryError("\(failure): \(text.shown)")
+                throw QueryError(
+                    "\(failure): \(reader.name == "FILTER" ? text.shown : ArgumentReader.wrongType)"
+                )
             }
             return (isExclusive, value)
         }
@@ -217,10 +250,12 @@ public struct SearchRequest: Sendable {
             if let name = vector?.distanceName {
                 outputs.append(Output(name: name, source: .distance))
             }
-            if case .field(let index) = order, let path = schema.fields[index].path {
-                outputs.append(Output(name: schema.fields[index].name, source: .path(path)))
-            }
-            return
+            guard case .field(let index) = order, case let field = schema.fields[index],
+                field.path != nil || field.name != field.identifier
+            else { return }
+            let isLowercased = field.path == nil && !field.hasNumbers && field.sortsInLowerCase
+            let source = isLowercased ? .lowercased(field.identifier) : source(of: field)
+            return outputs.append(Output(name: field.name, source: source))
         }
         showsAll = false
         showsContents = showsContents && !returned.isEmpty
@@ -234,14 +269,17 @@ public struct SearchRequest: Sendable {
         }
     }
 
+    private func source(of field: IndexField) -> Output.Source {
+        field.path.map { .path($0) }
+            ?? .field(field.identifier, isNumeric: field.typeName == "NUMERIC")
+    }
+
     /// Nil for a name that a document cannot have.
     private func source(of name: [UInt8]) throws(QueryError) -> Output.Source? {
         if name == vector?.distanceName { return .distance }
-        if let index = schema.index(ofField: name) {
-            return schema.fields[index].path.map { .path($0) }
-                ?? .field(schema.fields[index].identifier)
-        }
-        guard schema.isJSON else { return .field(name) }
+        if let index = schema.index(ofField: name) { return source(of: schema.fields[index]) }
+        if name.elementsEqual("__key".utf8) { return .key }
+        guard schema.isJSON else { return .field(name, isNumeric: false) }
         return name.first == UInt8(ascii: "$") ? .path(try JSONPath(argument: name)) : nil
     }
 }

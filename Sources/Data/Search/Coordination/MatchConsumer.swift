@@ -28,7 +28,9 @@ struct SearchPage: MatchConsumer {
     var hasEnough: Bool { false }
 
     mutating func add(_ hit: Hit, _ contents: KeyContents) throws(CommandFailure) {
-        let fields = request.fields(of: contents, distance: hit.distance, sizeMax: sizeMax - size)
+        let fields = request.fields(
+            of: contents, key: Array(hit.owner.dropFirst(8)), distance: hit.distance,
+            sizeMax: sizeMax - size)
         size += hit.owner.count + Reply.array(fields ?? []).memorySize
         guard let fields, size <= sizeMax else { throw .replyTooLarge(sizeMax: sizeMax) }
         results.append((hit, fields))
@@ -44,7 +46,9 @@ struct SearchPage: MatchConsumer {
         return request.reply(
             total: total,
             sorted.map {
-                .init(key: Array($0.hit.owner.dropFirst(8)), score: $0.hit.score, fields: $0.fields)
+                .init(
+                    key: Array($0.hit.owner.dropFirst(8)), score: $0.hit.score,
+                    distance: $0.hit.distance, sortKey: $0.hit.sortKey, fields: $0.fields)
             }, in: version)
     }
 }
