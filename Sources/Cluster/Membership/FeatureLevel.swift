@@ -67,7 +67,7 @@ extension TopologyChange {
     /// The lowest cluster level at which this change may be proposed.
     public var requiredLevel: FeatureLevel {
         switch self {
-        case .setAtomicity, .setKeyspace(_, _, _, _, .available, _),
+        case .retireIndex, .setAtomicity, .setKeyspace(_, _, _, _, .available, _),
             .setKeyspace(_, _, _, _, .majority, _):
             .sixth
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,

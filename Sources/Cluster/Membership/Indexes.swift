@@ -2,8 +2,10 @@ internal import MartletEssentials
 
 /// A secondary index as the topology stores it. Its schema is opaque here; `Query` reads it.
 public struct IndexDefinition: Hashable, Sendable {
-    /// Names its records. It is given when the index is created, and never again.
+    /// Names its records. No other definition ever gets it.
     public fileprivate(set) var id: UInt32 = 0
+    /// Whether it was dropped, and only its records are still maintained.
+    public fileprivate(set) var isRetired = false
     /// Chosen by the proposer, which learns from it whether the index is its own.
     public let token: UInt64
     public let name: [UInt8]
@@ -26,6 +28,10 @@ public struct IndexDefinition: Hashable, Sendable {
 
 /// The secondary indexes of a cluster.
 ///
+/// Some programs drop and create their index at each start. So a dropped index is first *retired*:
+/// clients no longer see it, but every write still updates it, and creating it again takes over its
+/// records. The leader removes it after `retentionNs`.
+///
 /// Invariant: IDs ascend, none exceeds `lastID`, and names are distinct.
 public struct Indexes: Hashable, Sendable {
     /// Each store of a key compares it with the prefixes of all.
@@ -33,43 +39,73 @@ public struct Indexes: Hashable, Sendable {
     /// Every node stores the whole topology at each change of it.
     private static let sizeMax = 256 << 10
 
-    public private(set) var all: [IndexDefinition] = []
+    static let retentionNs: UInt64 = 10_000_000_000
+
+    /// With the retired ones.
+    public private(set) var maintained: [IndexDefinition] = []
     public private(set) var lastID: UInt32 = 0
 
-    public subscript(name: [UInt8]) -> IndexDefinition? { all.first { $0.name == name } }
+    public var all: [IndexDefinition] { maintained.filter { !$0.isRetired } }
+    var retired: [IndexDefinition] { maintained.filter(\.isRetired) }
+
+    public subscript(name: [UInt8]) -> IndexDefinition? {
+        maintained.first { $0.name == name && !$0.isRetired }
+    }
 
     /// Why the index cannot be added; nil if it can.
     public func refusal(of definition: IndexDefinition) -> String? {
-        if all.count >= Self.countMax { return "the limit is \(Self.countMax) indexes" }
-        if lastID == .max - 1 { return "the cluster has run out of index numbers" }
-        return all.reduce(definition.size) { $0 + $1.size } > Self.sizeMax
-            ? "all index definitions together must not exceed \(Self.sizeMax) bytes" : nil
+        lastID == .max - 1
+            ? "the cluster has run out of index numbers" : Self.excess(of: all + [definition])
+    }
+
+    private static func excess(of definitions: [IndexDefinition]) -> String? {
+        if definitions.count > countMax { return "the limit is \(countMax) indexes" }
+        return definitions.reduce(0) { $0 + $1.size } > sizeMax
+            ? "all index definitions together must not exceed \(sizeMax) bytes" : nil
     }
 
     mutating func create(_ definition: IndexDefinition) throws(TopologyRefusal) {
-        guard self[definition.name] == nil else { return }
-        if let reason = refusal(of: definition) { throw .indexesInvalid(reason) }
+        var new = definition
+        new.isRetired = false
+        if let place = maintained.firstIndex(where: { $0.name == new.name }) {
+            guard maintained[place].isRetired else { return }
+            if maintained[place].arguments == new.arguments {
+                new.id = maintained[place].id
+                maintained[place] = new
+                return
+            }
+            maintained.remove(at: place)
+        }
+        if let reason = refusal(of: new) { throw .indexesInvalid(reason) }
         lastID += 1
-        all.append(definition)
-        all[all.count - 1].id = lastID
+        new.id = lastID
+        maintained.append(new)
+        if Self.excess(of: maintained) != nil { maintained = all }
     }
 
-    mutating func drop(_ ids: [UInt32]) { all.removeAll { ids.contains($0.id) } }
+    /// The token keeps a repeated proposal from retiring the index's successor.
+    mutating func retire(_ id: UInt32, token: UInt64) {
+        guard let place = maintained.firstIndex(where: { $0.id == id && $0.token == token })
+        else { return }
+        maintained[place].isRetired = true
+    }
+
+    mutating func drop(_ ids: [UInt32]) { maintained.removeAll { ids.contains($0.id) } }
 }
 
 // On disk and on the wire, from feature level 5 on. Never reorder or reuse.
 //
 //     indexes     last ID (4), count (varint), the definitions
-//     definition  ID (4), token (8), name, 1 for JSON or else 0 (1), count and prefixes, count and
-//                 arguments
+//     definition  ID (4), token (8), name, flags (1), count and prefixes, count and arguments
+//     flags       1 for JSON; 2 if it is retired, from feature level 6 on
 //
 // Fixed-width numbers are big-endian. Counts are varints, and so is the size before each text.
 
 extension Indexes {
     func encode(into bytes: inout [UInt8]) {
         bytes.appendBigEndian(lastID)
-        bytes.appendVarint(UInt64(all.count))
-        for definition in all { definition.encode(into: &bytes) }
+        bytes.appendVarint(UInt64(maintained.count))
+        for definition in maintained { definition.encode(into: &bytes) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -77,10 +113,10 @@ extension Indexes {
         guard 1..<UInt32.max ~= lastID else { throw .invalid("last ID of indexes") }
         for _ in 0..<(try reader.readCount(max: Self.countMax)) {
             let definition = try IndexDefinition(from: &reader)
-            guard all.last?.id ?? 0 < definition.id, definition.id <= lastID,
-                self[definition.name] == nil
+            guard maintained.last?.id ?? 0 < definition.id, definition.id <= lastID,
+                !maintained.contains(where: { $0.name == definition.name })
             else { throw .invalid("index") }
-            all.append(definition)
+            maintained.append(definition)
         }
     }
 }
@@ -90,7 +126,7 @@ extension IndexDefinition {
         bytes.appendBigEndian(id)
         bytes.appendBigEndian(token)
         bytes.appendSized(name)
-        bytes.append(isJSON ? 1 : 0)
+        bytes.append((isJSON ? 1 : 0) | (isRetired ? 2 : 0))
         for list in [prefixes, arguments] {
             bytes.appendVarint(UInt64(list.count))
             for text in list { bytes.appendSized(text) }
@@ -105,8 +141,9 @@ extension IndexDefinition {
         }
         (id, token) = (try reader.readBigEndian(), try reader.readBigEndian())
         name = try reader.readSized()
-        let kind = try reader.readByte()
-        (isJSON, prefixes, arguments) = (kind == 1, try readList(), try readList())
-        guard kind <= 1, !prefixes.isEmpty else { throw .invalid("index") }
+        let flags = try reader.readByte()
+        (isJSON, isRetired) = (flags & 1 != 0, flags & 2 != 0)
+        (prefixes, arguments) = (try readList(), try readList())
+        guard flags <= 3, !prefixes.isEmpty else { throw .invalid("index") }
     }
 }

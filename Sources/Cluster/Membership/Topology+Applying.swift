@@ -31,7 +31,7 @@ extension Topology {
             try checkDescription(next.members[index].description)
         case .flush where isFollowing: throw .following(Self.followingRefusal)
         case .flush(let stamp):
-            if stamp > flushStamp { next.indexes.drop(indexes.all.map(\.id)) }
+            if stamp > flushStamp { next.indexes.drop(indexes.maintained.map(\.id)) }
             next.flushStamp = max(flushStamp, stamp)
         case .leave(let id):
             let index = try indexOfMember(id)
@@ -73,6 +73,7 @@ extension Topology {
         case .setChangePolicy(let policy): try next.apply(policy)
         case .createIndex(let definition): try next.indexes.create(definition)
         case .dropIndexes(let ids): next.indexes.drop(ids)
+        case .retireIndex(let id, let token): next.indexes.retire(id, token: token)
         }
         try next.reviewBounds()
         try next.noteModes(since: self)

@@ -70,6 +70,8 @@ public struct TopologyAuthority: Sendable {
     private var overdue = OverdueClock()
     /// The plan that waits, and since when this node knows of it.
     private var settling: (plan: UInt64, sinceNs: UInt64)?
+    /// The retired indexes to drop next, and since when this node knows of them.
+    private var retiring: (indexes: [IndexDefinition], sinceNs: UInt64) = ([], 0)
     private let node: NodeNumber
     private let timing: TopologyTiming
     private var work = Work.idle
@@ -164,6 +166,7 @@ public struct TopologyAuthority: Sendable {
             commitIfSettled(now: now, into: &effects)
             advanceScopes(into: &effects)
             advanceModes(into: &effects)
+            dropRetiredIndexes(now: now, into: &effects)
             inquire(into: &effects)
             moveOn(now: now, into: &effects)
         }
@@ -231,6 +234,16 @@ public struct TopologyAuthority: Sendable {
         if case .idle = work, awaited.isEmpty {
             append(topology.advancingModes(), nil, into: &effects)
         }
+    }
+
+    private mutating func dropRetiredIndexes(now: Now, into effects: inout [AuthorityEffect]) {
+        let retired = topology.indexes.retired
+        retiring.indexes.removeAll { !retired.contains($0) }
+        if retiring.indexes.isEmpty { retiring = (retired, now.monotonicNs) }
+        guard case .idle = work, now.monotonicNs >= retiring.sinceNs + Indexes.retentionNs,
+            let next = try? planned(.dropIndexes(retiring.indexes.map(\.id)))
+        else { return }
+        append(next, nil, into: &effects)
     }
 
     /// Nodes that are started together make one plan, so that nothing moves twice.

@@ -31,6 +31,7 @@ internal import MartletPlacement
 //     25 create index    definition (see Indexes.swift)
 //     26 drop indexes    count (varint), IDs (4 each, big-endian)
 //     27 set atomicity   its code (1): see Keyspaces+Coding.swift
+//     28 retire index    ID (4), token (8), both big-endian
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -62,6 +63,7 @@ extension TopologyChange {
         case createIndex = 25
         case dropIndexes = 26
         case setAtomicity = 27
+        case retireIndex = 28
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -137,6 +139,10 @@ extension TopologyChange {
             bytes.append(Kind.dropIndexes.rawValue)
             bytes.appendVarint(UInt64(ids.count))
             for id in ids { bytes.appendBigEndian(id) }
+        case .retireIndex(let id, let token):
+            bytes.append(Kind.retireIndex.rawValue)
+            bytes.appendBigEndian(id)
+            bytes.appendBigEndian(token)
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -207,6 +213,8 @@ extension TopologyChange {
             var ids: [UInt32] = []
             for _ in 0..<(try reader.readCount()) { ids.append(try reader.readBigEndian()) }
             self = .dropIndexes(ids)
+        case .retireIndex:
+            self = .retireIndex(try reader.readBigEndian(), token: try reader.readBigEndian())
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

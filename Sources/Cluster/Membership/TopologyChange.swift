@@ -52,6 +52,8 @@ public enum TopologyChange: Hashable, Sendable {
     case createIndex(IndexDefinition)
     /// IDs of no index are ignored.
     case dropIndexes([UInt32])
+    /// Hides an index, and drops it a little later: see `Indexes`.
+    case retireIndex(UInt32, token: UInt64)
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
@@ -64,7 +66,8 @@ public enum TopologyChange: Hashable, Sendable {
         case .region: false
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
             .finalize, .setUser, .deleteUsers, .setDatabase, .setBound, .startFollowing,
-            .stopFollowing, .setChangePolicy, .createIndex, .dropIndexes, .setAtomicity:
+            .stopFollowing, .setChangePolicy, .createIndex, .dropIndexes, .retireIndex,
+            .setAtomicity:
             false
         }
     }
@@ -73,7 +76,7 @@ public enum TopologyChange: Hashable, Sendable {
     var awaitsReachableMembers: Bool {
         switch self {
         case .setUser, .deleteUsers, .setChangePolicy, .startFollowing, .stopFollowing,
-            .createIndex, .dropIndexes, .setAtomicity:
+            .createIndex, .dropIndexes, .retireIndex, .setAtomicity:
             true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .region, .setDatabase, .setBound,
@@ -113,7 +116,7 @@ extension Topology {
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
             .setBound, .startFollowing, .stopFollowing, .setChangePolicy, .createIndex,
-            .dropIndexes, .setAtomicity:
+            .dropIndexes, .retireIndex, .setAtomicity:
             false
         }
     }

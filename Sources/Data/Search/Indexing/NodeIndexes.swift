@@ -12,7 +12,7 @@ public import MartletRecords
 public final class NodeIndexes: Sendable {
     /// What this node has seen of one index.
     public struct Status: Sendable {
-        public let definition: IndexDefinition
+        public fileprivate(set) var definition: IndexDefinition
         /// The names and types of its fields.
         public let fields: [(name: [UInt8], type: String)]
         /// Those that this node has coordinated, and those of them that have failed.
@@ -62,10 +62,12 @@ public final class NodeIndexes: Sendable {
         state.update { state in
             guard topology.epoch > state.epoch else { return }
             state.epoch = topology.epoch
-            guard state.all.map(\.index.id) != topology.indexes.all.map(\.id) else { return }
+            guard state.all.map(\.definition) != topology.indexes.maintained else { return }
             state.generation += 1
-            state.all = topology.indexes.all.map { definition in
-                state.all.first { $0.index.id == definition.id } ?? Status(definition)
+            state.all = topology.indexes.maintained.map { definition in
+                var status = state.all.first { $0.index.id == definition.id } ?? Status(definition)
+                status.definition = definition
+                return status
             }
         }
     }
@@ -131,7 +133,7 @@ public final class NodeIndexes: Sendable {
     }
 
     /// In the order of their creation.
-    public var statuses: [Status] { state.update { $0.all } }
+    public var statuses: [Status] { state.update { $0.all.filter { !$0.definition.isRetired } } }
 }
 
 extension NodeIndexes.Status {

@@ -83,7 +83,7 @@ public struct ShardIndexes: ShardIndexer {
     /// Deletes the records of dropped indexes, which a crash can leave behind.
     public mutating func start(_ writes: inout IndexWrites) {
         var first: UInt32 = 1
-        for end in topology.indexes.all.map(\.id) + [topology.indexes.lastID + 1] {
+        for end in topology.indexes.maintained.map(\.id) + [topology.indexes.lastID + 1] {
             if first < end, shard.index == 0 {
                 writes.changes.append(IndexKeys.deletion(of: first...end - 1))
             }
@@ -95,7 +95,7 @@ public struct ShardIndexes: ShardIndexer {
     public mutating func adopt(_ next: Topology, _ writes: inout IndexWrites) {
         node.adopt(next)
         let former = exchange(&topology, with: next).partitioning
-        let ids = next.indexes.all.map(\.id)
+        let ids = next.indexes.maintained.map(\.id)
         if ids != indexes.map(\.local.id) || former != partitioning { cancel() }
         // Each shard does, since one that is behind goes on writing.
         for id in indexes.map(\.local.id) where !ids.contains(id) {

@@ -169,22 +169,26 @@ struct SearchCommands: CommandHandler {
             job.prefix = prefix
             return job
         }
-        Self.drop(index.id, after: jobs[...], answering: reserveReply(), desk)
+        let retirement = TopologyChange.retireIndex(index.id, token: index.token)
+        let mayRetire = !deletes && desk.host.topology.featureLevel >= retirement.requiredLevel
+        Self.drop(
+            by: mayRetire ? retirement : .dropIndexes([index.id]), after: jobs[...],
+            answering: reserveReply(), desk)
     }
 
     /// The keys go first, so that the command can be repeated after a failure.
     private static func drop(
-        _ id: UInt32, after jobs: ArraySlice<KeysCommand>, answering number: UInt64,
+        by change: TopologyChange, after jobs: ArraySlice<KeysCommand>, answering number: UInt64,
         _ desk: ClientDesk
     ) {
         guard let job = jobs.first else {
-            return desk.change(.dropIndexes([id]), answering: number) {
+            return desk.change(change, answering: number) {
                 $0.sessions.complete(number, .ok)
             }
         }
         let done = desk.resuming { [unowned desk] reply in
             guard let error = reply.errorLine else {
-                return drop(id, after: jobs.dropFirst(), answering: number, desk)
+                return drop(by: change, after: jobs.dropFirst(), answering: number, desk)
             }
             let isFirst = jobs.startIndex == 0
             desk.sessions.complete(

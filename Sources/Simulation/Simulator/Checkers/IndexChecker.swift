@@ -21,7 +21,7 @@ final class IndexChecker: Checker {
 
     private func check(_ node: Machine, _ scene: Scene) {
         let sharding = scene.cluster.sharding(of: node.index)
-        guard let all = node.disk.facts.topology?.indexes.all, !all.isEmpty,
+        guard let all = node.disk.facts.topology?.indexes.maintained, !all.isEmpty,
             let trees = node.disk.trees(sharding)
         else { return }
         for definition in all {

@@ -14,6 +14,9 @@ final class Searches: Routine {
         let isJSON: Bool
         /// Its index is created after so many writes.
         let earlyCount: Int
+        /// Whether its index is still to be dropped and created again.
+        var awaitsRetirement: Bool { earlyCount == 0 && !wasRetired && writes.count >= 20 }
+        var wasRetired = false
         var writes: [ItemWrite] = []
         var queries: [ItemQuery] = []
 
@@ -97,8 +100,15 @@ final class Searches: Routine {
             ["ON", round.isJSON ? "JSON" : "HASH", "PREFIX", "1", round.prefix, "SCHEMA"]
             + ItemQuery.schema(isJSON: round.isJSON)
         let definition = IndexDefinition(
-            token: 0, name: name, isJSON: round.isJSON, prefixes: [name],
+            token: cluster.timeNs, name: name, isJSON: round.isJSON, prefixes: [name],
             arguments: words.map { Array($0.utf8) })
+        if round.awaitsRetirement, cluster.options.isAtHighestLevel,
+            let index = all.first(where: { $0.name == name })
+        {
+            (proposedNs, round.wasRetired) = (cluster.timeNs - Self.proposeNs / 2, true)
+            cluster.governance.propose(.retireIndex(index.id, token: index.token), at: node.index)
+            return
+        }
         let exists = all.contains { $0.name == name }
         guard !exists || all.count > 2 else { return }
         proposedNs = cluster.timeNs
