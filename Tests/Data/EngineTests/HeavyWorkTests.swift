@@ -74,6 +74,29 @@ import Testing
         #expect(answers(replica, to: 1) == 1)
     }
 
+    @Test(arguments: [false, true])
+    func `the steps of a transaction are spread over passes`(isScript: Bool) throws {
+        let test = try SessionCluster(nodes: 1) {
+            ($0.bounds.heavyWork, $0.profile.passMs) = (3000, 0)
+        }
+        let (keys, value) = ((0..<40).map { "k\($0 % 20)" }, String(repeating: "1", count: 2000))
+        for key in keys.prefix(20) { try test.ask("SET \(key) \(value)") }
+        let reads = keys.map { "BITCOUNT \($0)" }
+        let commands = reads + ["APPEND k0 1", "BITCOUNT k0"]
+        var counted = try test.plane(1).counters.reads
+        let connection = try test.send(
+            isScript
+                ? "[\(commands.joined(separator: ", "))]"
+                : "MULTI; \(commands.joined(separator: "; ")); EXEC")
+        for _ in 0..<1000 where connection.openCount > 0 {
+            test.cluster.wait(ms: 1)
+            let now = try test.plane(1).counters.reads
+            #expect(now - exchange(&counted, with: now) <= 8)
+        }
+        let expected = reads.map { _ in Reply.integer(6000) } + [.integer(2001), .integer(6003)]
+        #expect(try test.replies(connection).last == .array(expected))
+    }
+
     /// Others are answered before them: the shard ticks when it has done everything else.
     @Test func `where there is much of it the largest come last`() throws {
         var bounds = HeavyWorkBounds()

@@ -4,6 +4,7 @@ import json
 import random
 import time
 from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from functools import partial
 from pathlib import Path
@@ -110,6 +111,31 @@ def bits(build: Build, size: float, _: bool) -> Figures:
         "KB that their coordinator writes and sends": max(written)}
 
 
+def zeros(build: Build, size: float, _: bool) -> Figures:
+    """Whole reads of strings that have one stored page, beside a client that reads a short one."""
+    keys, figures = [f"sparse:{number}" for number in range(int(300 * size))], {}
+    script = "for _, key in ipairs(KEYS) do redis.call('DIGEST', key) end"
+    commands: dict[str, list[Word]] = {
+        "`MGET`": ["MGET", *keys], "a script's `DIGEST`s": ["EVAL", script, len(keys), *keys]}
+    with scale.nodes_of(build) as nodes, ThreadPoolExecutor(1) as pool:
+        members = nodes.cluster(3)
+        wait_until_settled(members)
+        for name, words in commands.items():
+            for key in keys:
+                members[0].call("SETRANGE", key, 15 * MB, "x")
+            large, longest, errors = pool.submit(members[0].call, *words), 0.0, 0
+            while not large.done():
+                began = time.monotonic()
+                try:
+                    members[0].call("GET", "other")
+                except ReplyError:
+                    errors += 1
+                longest = max(longest, time.monotonic() - began)
+            figures[f"{name}: ms that another client waits"] = 1000 * longest
+            figures[f"{name}: errors of that client"] = errors
+    return {"strings of 15 MB": len(keys), **figures}
+
+
 def paths(build: Build, size: float, _: bool) -> Figures:
     count = int(5000 * size)
     rows = {f"r{number}": {"n": 0, "text": "x" * 200} for number in range(count)}
@@ -163,7 +189,7 @@ def terms(build: Build, size: float, _: bool) -> Figures:
 
 
 ROWS: dict[str, Callable[[Build, float, bool], Figures]] = {
-    "collected": collected, "bits": bits, "paths": paths, "terms": terms}
+    "collected": collected, "bits": bits, "zeros": zeros, "paths": paths, "terms": terms}
 
 
 def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:

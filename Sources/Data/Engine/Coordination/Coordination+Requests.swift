@@ -100,7 +100,7 @@ extension Coordination {
         if let write = done.write {
             serve(held: [write] + done.laterMessages.take(), &store, &context)
         }
-        for step in done.steps { receive(step, &store, &context) }
+        resumeSteps(of: result.key, &store, &context)
         wakeRetries(&context)
         precomputations.startWorker(&context)
     }

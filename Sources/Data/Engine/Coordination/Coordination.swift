@@ -17,7 +17,7 @@ internal import MartletRecords
 ///
 ///     Proposer, Participant
 ///     QuorumReads, QuorumWrites, ReplicaService, Forwarding, Precomputations
-///     LockService, Doubts
+///     LockService, Doubts, DeferredSteps
 ///     PartitionLogs
 ///     Replies, KeyQueues, StoreWaiters, StalledPeers
 ///
@@ -42,6 +42,7 @@ struct Coordination: Sendable {
     var locks = LockService()
     var replicaService = ReplicaService()
     var participant = Participant()
+    var deferredSteps = DeferredSteps()
     var forwarding = Forwarding()
     var precomputations = Precomputations()
     var prefetches = PagePrefetches()
@@ -173,7 +174,7 @@ extension Coordination {
             ("forwarded commands", forwarding.requests.count == 0),
             ("doubts", doubts.isEmpty && forwarding.tickets.isEmpty),
             ("transactions", participant.branches.isEmpty && participant.hosted.isEmpty),
-
+            ("deferred steps", deferredSteps.isEmpty),
             ("prepared writes", participant.preparations.count == 0),
 
             ("locks", locks.keyLocks.all.allSatisfy { $0.lock.owner.link != nil }),

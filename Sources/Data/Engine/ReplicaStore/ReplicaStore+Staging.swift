@@ -38,6 +38,13 @@ struct StagedObject: Sendable {
     /// Whether its writes create or delete the key, which `DBSIZE` shows without a read.
     var changesExistence: Bool { base.hasValue != entry.object.hasValue }
 
+    /// See `ReplicaStore.size(of:isPassSpent:)`.
+    @inline(__always)
+    func size(isPassSpent: Bool) -> Int {
+        guard isPassSpent else { return isBaseSpilled ? 0 : entry.object.payloadSize }
+        return max(entry.object.payloadSize, entry.object.pagedString?.count ?? 0)
+    }
+
     /// Makes the record of another proposal its own. Returns false if that is corrupt.
     mutating func adopt(_ other: [UInt8], at ballot: Ballot, in scope: UInt8) -> Bool {
         record = try? Object.restamp(other) { $0.advance(to: ballot, in: scope) }

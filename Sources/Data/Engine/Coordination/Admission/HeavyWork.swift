@@ -15,6 +15,8 @@ struct HeavyWork: Sendable {
     /// When the next turn is due; .max while no lane waits.
     private(set) var wakeNs = UInt64.max
     private var pausedUntilNs: UInt64 = 0
+    /// Whether deferred steps or lanes begin the next turn. They alternate, so that neither starve.
+    private(set) var areStepsFirst = true
 
     static func workload(of operation: Operation, size: Int, _ context: borrowing ShardContext)
         -> Int
@@ -46,12 +48,26 @@ struct HeavyWork: Sendable {
         workload(of: operation, size: store.size(of: handle, isPassSpent: true), context)
             >= context.work.bounds.workMin
     }
+
+    /// Whether the pass has room for a command in a branch. If so, it is charged.
+    @inline(__always)
+    static func admit(
+        _ operation: Operation, on staged: borrowing StagedObject, _ context: inout ShardContext
+    ) -> Bool {
+        let isSpent = context.work.isSpent
+        let work = workload(of: operation, size: staged.size(isPassSpent: isSpent), context)
+        guard work >= context.work.bounds.workMin else { return true }
+        if !isSpent { context.work.spend(work) }
+        return !isSpent
+    }
+
     mutating func noteWaiting(nowNs: UInt64) { wakeNs = min(wakeNs, max(nowNs, pausedUntilNs)) }
 
     mutating func noteDiskCaughtUp(nowNs: UInt64) { wakeNs = min(wakeNs, nowNs) }
 
     mutating func endTurn(nowNs: UInt64, awaitsPass: Bool, awaitsDisk: Bool) {
         pausedUntilNs = nowNs + Self.pauseNs
+        areStepsFirst.toggle()
         wakeNs = awaitsPass ? pausedUntilNs : awaitsDisk ? nowNs + 10 * Self.pauseNs : .max
     }
 }

@@ -177,10 +177,26 @@ extension Coordination {
 
     // MARK: Heavy work
 
-    /// Gives postponed lanes their turns, as far as the pass has room.
+    /// Gives deferred steps and postponed lanes their turns, as far as the pass has room.
     mutating func resumeHeavyWork(_ store: inout ReplicaStore, _ context: inout ShardContext) {
+        guard heavyWork.wakeNs <= context.now.monotonicNs else { return }
+        if !heavyWork.areStepsFirst { resumeLanes(&store, &context) }
+        while !context.work.isSpent, let key = nextDeferredKey {
+            resumeSteps(of: key, &store, &context)
+        }
+        if heavyWork.areStepsFirst { resumeLanes(&store, &context) }
+        heavyWork.endTurn(
+            nowNs: context.now.monotonicNs,
+            awaitsPass: queues.first(in: .nextPass) != nil || nextDeferredKey != nil,
+            awaitsDisk: queues.first(in: .disk) != nil)
+    }
+
+    private var nextDeferredKey: ObjectKey? {
+        deferredSteps.firstKey { !precomputations.isPrecomputing($0) }
+    }
+
+    private mutating func resumeLanes(_ store: inout ReplicaStore, _ context: inout ShardContext) {
         let (nowNs, bounds) = (context.now.monotonicNs, context.work.bounds)
-        guard heavyWork.wakeNs <= nowNs else { return }
         // A command that starts with a load or a read spends nothing until that has ended.
         var planned = context.work.spent
         while max(planned, context.work.spent) < bounds.passMax {
@@ -202,9 +218,6 @@ extension Coordination {
             locks.recheckBusySteps(in: lane, leaving: .nextPass, &logs, &queues, &context)
             advance(lane, Turn(isGranted: true), &store, &context)
         }
-        heavyWork.endTurn(
-            nowNs: nowNs, awaitsPass: queues.first(in: .nextPass) != nil,
-            awaitsDisk: queues.first(in: .disk) != nil)
     }
 
     private mutating func workload(

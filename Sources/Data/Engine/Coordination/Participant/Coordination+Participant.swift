@@ -128,9 +128,8 @@ extension Coordination {
         guard let step = request.operation.transactionStep,
             let index = participant.branches.index(of: request.key, step.id)
         else { return false }
-        if precomputations.defers(
-            step, request, on: &participant.branches[at: index], &store, &context)
-        {
+        if mustWait(step, at: index, &store, &context) {
+            deferredSteps.append(request, context)
             return true
         }
         switch step.kind {
@@ -157,6 +156,37 @@ extension Coordination {
             participant.take(step, request, at: index, &locks, &replies, &store, &context)
         }
         return true
+    }
+
+    /// Whether the step waits for a worker, for a pass with room, or behind one that does.
+    /// Otherwise its work is charged to this pass.
+    private mutating func mustWait(
+        _ step: TransactionStep, at index: Int, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
+    ) -> Bool {
+        switch step.kind {
+        case .begin, .release: return false
+        case .run, .prepare, .commit, .commitTogether: break
+        }
+        let key = participant.branches[at: index].key
+        if deferredSteps.contains(key) || precomputations.isPrecomputing(key) { return true }
+        guard case .run(let operation, _) = step.kind, !participant.branches[at: index].isPrepared
+        else { return false }
+        guard HeavyWork.admit(operation, on: participant.branches[at: index].staged, &context)
+        else {
+            heavyWork.noteWaiting(nowNs: context.now.monotonicNs)
+            return true
+        }
+        guard operation.mayProcessMuch else { return false }
+        participant.branches[at: index].setClock(step.nowMs)
+        return precomputations.awaitsPrecomputation(
+            operation, on: participant.branches[at: index], &store, &context)
+    }
+
+    mutating func resumeSteps(
+        of key: ObjectKey, _ store: inout ReplicaStore, _ context: inout ShardContext
+    ) {
+        for step in deferredSteps.take(of: key) { receive(step, &store, &context) }
     }
 
     /// Another transaction has asked for the key. Those that may not wait for it, but are waiting,

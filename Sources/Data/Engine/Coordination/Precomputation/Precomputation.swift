@@ -12,10 +12,6 @@ struct Precomputation: Sendable {
 
     var result: Precomputed
     var stage: Stage
-    /// The steps of the key's branch, in order.
-    var steps: [Request] = []
-    /// When the sender of forwarded steps must hear that they wait.
-    var refusalNs = UInt64.max
     /// The peer's write whose record it decodes; nil once that has been served.
     var write: EarlyMessages.Waiting?
     /// What peers have sent about the key since. An unlock must not overtake the write.

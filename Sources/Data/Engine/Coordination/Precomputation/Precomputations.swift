@@ -45,34 +45,16 @@ struct Precomputations: Sendable {
             &context)
     }
 
-    /// The same for a step of a branch. Returns whether it has taken the request.
+    /// The same for a command in a branch.
     @inline(never)
-    mutating func defers(
-        _ step: TransactionStep, _ request: Request, on branch: inout Branch,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+    mutating func awaitsPrecomputation(
+        _ operation: Operation, on branch: borrowing Branch, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) -> Bool {
-        switch step.kind {
-        case .begin, .release: return false
-        case .run(let operation, _) where operation.mayProcessMuch && !isPrecomputing(request.key):
-            guard !branch.isPrepared else { return false }
-            branch.setClock(step.nowMs)
-            let (staged, nowMs) = (branch.staged, branch.nowMs)
-            guard
-                operation.processes(
-                    over: context.settings.loopSizeMax, of: staged.entry.object, nowMs: nowMs),
-                precompute(operation, on: staged, nowMs: nowMs, sequence: .max, &store, &context)
-            else { return false }
-        case .run, .prepare, .commit, .commitTogether: break
-        }
-        guard let place = jobs.firstIndex(where: { $0.result.key == request.key }) else {
-            return false
-        }
-        jobs[place].steps.append(request)
-        if case .peer = request.origin {
-            let dueNs = context.deadlineNs(timeoutMs: request.consistency.timeoutMs / 2)
-            jobs[place].refusalNs = min(jobs[place].refusalNs, dueNs)
-        }
-        return true
+        let (staged, nowMs) = (branch.staged, branch.nowMs)
+        return operation.processes(
+            over: context.settings.loopSizeMax, of: staged.entry.object, nowMs: nowMs)
+            && precompute(operation, on: staged, nowMs: nowMs, sequence: .max, &store, &context)
     }
 
     private mutating func precompute(
@@ -228,22 +210,6 @@ struct Precomputations: Sendable {
     }
 
     mutating func removeFirst() -> Precomputation { jobs.removeFirst() }
-
-    /// Refuses forwarded steps in time, so that their sender allows more and sends them again.
-    mutating func tick(_ replies: inout Replies, _ context: inout ShardContext) {
-        let nowNs = context.now.monotonicNs
-        context.precomputed.tick(nowNs: nowNs, into: &context.effects)
-        for index in jobs.indices where jobs[index].refusalNs <= nowNs {
-            jobs[index].refusalNs = .max
-            for step in exchange(&jobs[index].steps, with: []) {
-                if case .peer = step.origin {
-                    replies.refuse(step, CoordinationError.lockTimeout, .locked, &context)
-                } else {
-                    jobs[index].steps.append(step)
-                }
-            }
-        }
-    }
 }
 
 extension PeerMessage {
