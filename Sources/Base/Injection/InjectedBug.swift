@@ -6,7 +6,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case answersBeforeSync, answersBeforeQuorum, countsFallbacksForPw
     case globalKeysFallBack, writesBesideLaggingReplica
     case locksAvailableKeysAlone, strictReadsFallBack, runsWithoutMajority
-    case dropsHintsEarly, dropsChangedHints, forgetsHintsAtStart
+    case dropsHintsEarly, dropsChangedHints, dropsSoleCopies, forgetsHintsAtStart
     case countsRefusals, readsBelowQuorum, tombstoneDropsContext, putIgnoresContext
     case putCoversUnseen, expiryDropsEntries, skipsReadRepair, repairsAfterAnswer
     case takesCorruptForAbsent, forwardsTwice, forwardsOutOfOrder, beginsLate, takesTwice

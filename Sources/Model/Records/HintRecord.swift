@@ -13,7 +13,10 @@ public import MartletPlacement
 //            varint  bytes, of keys and values
 //            varint  how long the oldest had waited, in ms, while some run of the node could count
 //            varint  since when something is missing that was dropped, in ms; 0: nothing is
-//            u8   1, only if some of the hints may be patches (from feature level 4 on)
+//            u8   flags, unless none is set
+//                   1  some of the hints may be patches (from feature level 4 on)
+//                   2  some may have writes that no replica has (from feature level 6 on)
+//                   4  none has
 //
 // Version 1 said when the oldest was kept, by the wall clock in ms, and is still read.
 //
@@ -81,6 +84,8 @@ public enum HintRecord {
         public var dirtySinceMs: UInt64
         /// Whether some of the hints may be patches.
         public var hasPatches = false
+        /// Whether some may have writes that no replica has; nil if that was not recorded.
+        public var hasSoleCopies: Bool?
 
         public init(records: Int, bytes: Int, ageMs: UInt64, dirtySinceMs: UInt64) {
             self.records = records
@@ -97,7 +102,9 @@ public enum HintRecord {
         bytes.appendVarint(UInt64(account.bytes))
         bytes.appendVarint(account.ageMs)
         bytes.appendVarint(account.dirtySinceMs)
-        if account.hasPatches { bytes.append(1) }
+        let flags: UInt8 =
+            (account.hasPatches ? 1 : 0) | (account.hasSoleCopies.map { $0 ? 2 : 4 } ?? 0)
+        if flags != 0 { bytes.append(flags) }
         return bytes
     }
 
@@ -120,8 +127,10 @@ public enum HintRecord {
         var account = Account(
             records: records, bytes: size, ageMs: ageMs, dirtySinceMs: dirtySinceMs)
         if reader.remaining > 0 {
-            guard try reader.readByte() == 1 else { throw .invalid("hint account") }
-            account.hasPatches = true
+            let flags = try reader.readByte()
+            guard 1...5 ~= flags else { throw .invalid("hint account") }
+            account.hasPatches = flags & 1 != 0
+            if flags > 1 { account.hasSoleCopies = flags & 2 != 0 }
         }
         try reader.finish()
         return account

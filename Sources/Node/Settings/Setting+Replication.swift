@@ -128,17 +128,16 @@ extension Setting {
             Writes for an unreachable member are stored as hints and delivered when it returns.
             Repeated writes to a key share one hint. Above this limit the oldest hints are dropped,
             a partition at a time, which is logged and counted; anti-entropy then repairs those
-            partitions. Writes are never rejected because of hints. The space is in addition to the
-            node's own data.
+            partitions. Hints of writes that no replica has are never dropped: once they fill the
+            limit, such writes are rejected. The space is in addition to the node's own data.
             """),
         Setting(
             .replication, "hint-age-max", \.hintAgeSecondsMax, TimeSpan(.seconds, 60...31_536_000),
             default: "604800", isChangeable: true,
             "maximum age of a hint",
             """
-            Older hints are dropped, a partition at a time. The default is a week, enough to repair
-            a machine. A write that only fallback nodes acknowledged is lost with its hints, so
-            prefer a high value: 'hint-bytes-max' limits the space.
+            Older hints are dropped, a partition at a time, unless they may have writes that no
+            replica has. The default is a week, enough to repair a machine.
             """),
         Setting(
             .replication, "journal-bytes-max", \.journalBytesMax, ByteSize(1 << 16...1 << 44),

@@ -1,6 +1,7 @@
 import MartletCausality
 import MartletCommands
 import MartletEssentials
+import MartletMembership
 import MartletObjects
 import MartletPeerProtocol
 import MartletPlacement
@@ -22,7 +23,7 @@ import Testing
         let accounts = (0..<64).map { partition in
             HintAccountRecord(
                 target: Self.target, partition: PartitionName(rawValue: partition),
-                value: account.encoded(now: Now(monotonicNs: 1, wallMs: 1)))
+                value: account.encoded(now: Now(monotonicNs: 1, wallMs: 1), level: .fifth))
         }
         replica.apply(.hintsFound(accounts))
         return replica

@@ -1,4 +1,5 @@
 import MartletEssentials
+import MartletMembership
 import MartletPlacement
 import MartletRecords
 import Testing
@@ -23,7 +24,7 @@ import Testing
         let account = HintAccounts.Account(
             records: 2, bytes: 300, oldestMs: 5, dirtySinceMs: 6)
         let now = Now(monotonicNs: 8_000_000, wallMs: 99)
-        #expect(hex(account.encoded(now: now)) == "0202ac020306")
+        #expect(hex(account.encoded(now: now, level: .fifth)) == "0202ac020306")
     }
 
     @Test func `records are read back as they were written`() throws {
@@ -38,7 +39,7 @@ import Testing
         #expect(target == Self.target && found == partition)
         var account = HintAccounts.Account(records: 2, bytes: 300, oldestMs: 5, dirtySinceMs: 6)
         // Two ms after it was kept; and found 3 ms after the start of a machine.
-        let stored = account.encoded(now: Now(monotonicNs: 7_000_000, wallMs: 0))
+        let stored = account.encoded(now: Now(monotonicNs: 7_000_000, wallMs: 0), level: .fifth)
         account.oldestMs = 1
         account.storedMs = 3
         let now = Now(monotonicNs: 3_000_000, wallMs: 1)
@@ -49,7 +50,7 @@ import Testing
     @Test func `an account records that it has patches, until its hints are gone`() throws {
         let now = Now(monotonicNs: 8_000_000, wallMs: 99)
         let stored = HintAccounts.Account(records: 2, bytes: 300, oldestMs: 5, hasPatches: true)
-            .encoded(now: now)
+            .encoded(now: now, level: .fifth)
         #expect(hex(stored) == "0202ac02030001")
         var account = HintAccounts.Account()
         account.add(try HintAccounts.Account(decoding: stored, now: now, ageMsMax: 100), parts: 2)
@@ -119,6 +120,20 @@ import Testing
                     key.lexicographicallyPrecedes(range.start)
                         || !key.lexicographicallyPrecedes(range.end))
             }
+        }
+    }
+
+    @Test(arguments: [false, true])
+    func `an account below level 6 has sole copies on a fallback node`(isSole: Bool) throws {
+        let now = Now(monotonicNs: 7_000_000, wallMs: 0)
+        let account = HintAccounts.Account(records: 2, bytes: 300, hasSoleCopies: isSole)
+        for isFallback in [false, true] {
+            let decoded = try [FeatureLevel.fifth, .sixth].map {
+                try HintAccounts.Account(
+                    decoding: account.encoded(now: now, level: $0), now: now, ageMsMax: 100,
+                    isFallback: isFallback)
+            }
+            #expect(decoded.map(\.hasSoleCopies) == [isFallback, isSole])
         }
     }
 }

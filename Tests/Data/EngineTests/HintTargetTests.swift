@@ -199,7 +199,7 @@ import Testing
                 all.map {
                     HintAccountRecord(
                         target: Self.target, partition: placement.partitioning.name(of: $0),
-                        value: account.encoded(now: Now(monotonicNs: 1, wallMs: 1)))
+                        value: account.encoded(now: Now(monotonicNs: 1, wallMs: 1), level: .fifth))
                 }))
         replica.wait(ms: 2000)
         #expect(replica.plane.maintenanceStatus.hintStatistics.first?.dirty == Array(all))

@@ -145,7 +145,8 @@ import Testing
     }
 
     private mutating func keepHint() {
-        let receipt = HintTask.Receipt(token: token, wantsDurability: false, isLocalWrite: false)
+        let receipt = HintTask.Receipt(
+            token: token, wantsDurability: false, isLocalWrite: false, isSoleCopy: false)
         store.hints.carryOut(.keep(record: record, target: peers[1], for: receipt), key, &context)
     }
 

@@ -41,6 +41,9 @@ enum CoordinationError {
         "OVERLOADED", .notDone, "the disk's read latency is too high: retry later")
     static let loopBehind = Reply.error(
         "OVERLOADED", .notDone, "this shard's queueing delay is too high: retry later")
+    static let hintsFull = Reply.error(
+        "NOQUORUM", .notDone,
+        "no primary of the key answered, and writes that wait for one fill 'hint-bytes-max'")
     static let tooManyIntents = Reply.error("OVERLOADED", .notDone, "too many writes are prepared")
     static let noTurn = Reply.error(
         "OVERLOADED", .notDone, "the command timed out waiting behind commands on large values")

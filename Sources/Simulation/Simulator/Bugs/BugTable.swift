@@ -283,6 +283,10 @@ extension InjectedBug {
             Row(
                 "delivery deletes a hint that has changed since it was sent", .hints, seeds: 5000,
                 needs: [.noTrees])
+        case .dropsSoleCopies:
+            Row(
+                "a bound drops hints whose writes no replica has", [.nothingLost], seeds: 2000,
+                in: [.data], needs: [.fallbacks, .fewHints])
         case .forgetsHintsAtStart:
             Row("a node ignores its stored hints at startup", [.hintsDelivered], seeds: 100)
         case .countsRefusals:

@@ -122,6 +122,13 @@ struct Damage {
         return events[key]?.first { $0.cause == .powerLoss ? !durableOnly : !isMasked }?.timeNs
     }
 
+    /// Whether the bounds on hints are all that has cost the key a copy.
+    func hasOnlyEvictions(of key: ObjectKey) -> Bool {
+        events[key]?.allSatisfy { $0.cause == .eviction } != false
+            && lostMember?.keys.contains(key) != true
+            && lostRegion?.nodes.contains { $0.keys.contains(key) } != true
+    }
+
     /// How many nodes have lost a state of the key since then.
     ///
     /// - Parameter durableOnly: counts only what was lost after it had been synced.
@@ -150,6 +157,7 @@ extension Scene {
 
     /// Whether as many disks have lost the key since the write began as had to acknowledge it.
     func hasLostQuorum(of operation: History.Operation) -> Bool {
+        guard !damage.hasOnlyEvictions(of: operation.key) else { return false }
         // A key may have had fewer replicas when it was written than in the end.
         let counts = cluster.epochs.replicaCounts(of: operation.key, since: operation)
         let required = operation.consistency.bounded(by: counts.lowerBound)

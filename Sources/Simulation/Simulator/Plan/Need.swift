@@ -8,6 +8,8 @@ enum Need: Sendable {
     case spareNodes
     /// The same with r = w = 1, so that a fallback node may write alone.
     case fallbacks
+    /// Hints that are dropped after a second.
+    case fewHints
     case oneReplica
     /// Majorities of at least three replicas; majorities of primaries; w = n.
     case quorums, primaryQuorums, writesToAll
@@ -91,6 +93,7 @@ extension Cluster.Options {
         if needs.contains(.finerTrees) { bounds.refinesTrees = true }
         if needs.contains(.refills) { bounds.streamsRefills = true }
         if needs.contains(.shortPasses) { bounds.heavyWork = bounds.heavyWork ?? 400 }
+        if needs.contains(.fewHints) { hintAgeMsMax = 1000 }
         if needs.contains(.fallbacks) {
             nodes = max(5, nodes)
             n = 2

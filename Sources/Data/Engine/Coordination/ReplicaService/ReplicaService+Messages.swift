@@ -87,7 +87,8 @@ extension ReplicaService {
             return (.cellQuery(link, id: id, query: query), request(id, key))
         case .hint(let id, let target, let key, let wantsDurability, let record):
             keepHint(
-                request(id, key), record, for: target, wantsDurability: wantsDurability, &store,
+                request(id, key), record, from: node, for: target, wantsDurability: wantsDurability,
+                &store,
                 &context)
 
         case .inquiry, .batch: message.declineForPreviousRelease(link, &context)

@@ -166,19 +166,21 @@ extension ReplicaService {
     }
 
     mutating func keepHint(
-        _ request: PeerRequest, _ record: [UInt8], for target: NodeNumber, wantsDurability: Bool,
-        _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ request: PeerRequest, _ record: [UInt8], from coordinator: NodeNumber,
+        for target: NodeNumber, wantsDurability: Bool, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
         let (id, key, link) = (request.id, request.key, request.link)
         guard context.accepts(request.header, about: key) else {
             return context.refuse(id, .epoch, link)
         }
-        guard target != context.routing.node,
-            context.routing.allReplicas(of: key).holderPlace(of: target) != nil
-        else { return context.refuse(id, .notReplica, link) }
+        let replicas = context.routing.allReplicas(of: key)
+        guard target != context.routing.node, replicas.holderPlace(of: target) != nil else {
+            return context.refuse(id, .notReplica, link)
+        }
         let receipt = HintTask.Receipt(
             token: token(for: .peerHint(link, id: id)), wantsDurability: wantsDurability,
-            isLocalWrite: false)
+            isLocalWrite: false, isSoleCopy: replicas.holderPlace(of: coordinator) == nil)
         store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
     }
 
@@ -191,7 +193,7 @@ extension ReplicaService {
         let receipt = write.map {
             HintTask.Receipt(
                 token: token(for: .ownHint(write: $0.id)), wantsDurability: $0.wantsDurability,
-                isLocalWrite: true)
+                isLocalWrite: true, isSoleCopy: !context.routing.replicas(of: key).isHeldHere)
         }
         store.hints.carryOut(.keep(record: record, target: target, for: receipt), key, &context)
     }

@@ -142,6 +142,12 @@ extension Coordination {
         {
             return step
         }
+        if !isPrimary, command.request.operation.kind != .read,
+            !store.hints.hasRoomForSoleCopies(context)
+        {
+            replies.rejectForQuorum(command.request.origin, CoordinationError.hintsFull, &context)
+            return .done
+        }
         guard clockJudgement == .sound else {
             // This replica's intents block their keys until it has recovered them.
             if isPrimary, command.request.mayBeForwarded, command.request.isRecoveryStep,

@@ -23,10 +23,16 @@ struct HintAccounts: Sendable {
         var missedBytes = 0
         /// Whether some of the hints may be patches.
         var hasPatches = false
+        /// Whether some may have acknowledged writes that no replica has. No bound drops those.
+        var hasSoleCopies = false
 
         var isBlank: Bool { records == 0 && dirtySinceMs == 0 }
 
-        mutating func removeHints() { (records, bytes, oldestMs, hasPatches) = (0, 0, 0, false) }
+        fileprivate var pinnedBytes: Int { hasSoleCopies ? bytes : 0 }
+
+        mutating func removeHints() {
+            (records, bytes, oldestMs, hasPatches, hasSoleCopies) = (0, 0, 0, false, false)
+        }
 
         /// Adds the account of a partition that was split into `parts`.
         mutating func add(_ other: Account, parts: Int) {
@@ -38,6 +44,7 @@ struct HintAccounts: Sendable {
             missedRecords += other.missedRecords / parts
             missedBytes += other.missedBytes / parts
             hasPatches = hasPatches || other.hasPatches
+            hasSoleCopies = hasSoleCopies || other.hasSoleCopies
         }
     }
 
@@ -53,6 +60,8 @@ struct HintAccounts: Sendable {
     private var queues: [Queue] = []
     private(set) var records = 0
     private(set) var bytes = 0
+    /// The part of `bytes` in accounts with sole copies.
+    private(set) var pinnedBytes = 0
 
     var isEmpty: Bool { records == 0 }
 
@@ -81,11 +90,12 @@ struct HintAccounts: Sendable {
         return nil
     }
 
-    /// The account with the oldest hints.
+    /// The account with the oldest hints that may be dropped.
     var oldest: (target: NodeNumber, partition: PartitionID, account: Account)? {
         var found: (target: NodeNumber, partition: PartitionID, account: Account)?
         for queue in queues where queue.records > 0 {
-            for (index, account) in queue.accounts.enumerated() where account.records > 0 {
+            for (index, account) in queue.accounts.enumerated()
+            where account.records > 0 && !account.hasSoleCopies {
                 if let found, found.account.oldestMs <= account.oldestMs { continue }
                 found = (queue.target, PartitionID(rawValue: UInt16(index)), account)
             }
@@ -108,6 +118,7 @@ struct HintAccounts: Sendable {
         queues[index].bytes += after.bytes - before.bytes
         records += after.records - before.records
         bytes += after.bytes - before.bytes
+        pinnedBytes += after.pinnedBytes - before.pinnedBytes
     }
 
     /// A non-empty account last stored before `beforeMs`. A later run knows only the stored age.

@@ -10,6 +10,8 @@ enum HintTask: Sendable {
         let wantsDurability: Bool
         /// This node has made the write, so its hint is stored even on a nearly full disk.
         let isLocalWrite: Bool
+        /// The write's coordinator is no replica, so it may be acknowledged with hints alone.
+        let isSoleCopy: Bool
     }
 
     case keep(record: [UInt8], target: NodeNumber, for: Receipt?)

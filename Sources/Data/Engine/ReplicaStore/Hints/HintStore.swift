@@ -1,6 +1,7 @@
 internal import MartletCausality
 internal import MartletEssentials
 internal import MartletInjection
+internal import MartletMembership
 internal import MartletObjects
 internal import MartletPlacement
 internal import MartletRecords
@@ -10,6 +11,9 @@ internal import MartletRecords
 /// A task on a key waits until the key's hints are in memory; results arrive in `reports`. Each
 /// target has an account per partition, written in the same batch as its hints, so that neither the
 /// bounds nor a start need to read the hints.
+///
+/// Invariant: a bound drops only hints whose writes some replica has. The others are *sole copies*,
+/// and once they fill the bound of bytes, more are refused.
 struct HintStore: Sendable {
     /// Bounds of waiting tasks, equal to those for object loads.
     private static let tasksMax = 65_536
@@ -44,6 +48,10 @@ struct HintStore: Sendable {
     /// Whether the partition has no hints and no waiting task can add one.
     func hasNoHints(of partition: PartitionID) -> Bool {
         accounts.targets(in: partition).isEmpty && loads.count == 0
+    }
+
+    func hasRoomForSoleCopies(_ context: borrowing ShardContext) -> Bool {
+        accounts.pinnedBytes < context.settings.hintBytesMax
     }
 
     /// Whether the key's hints are cached.
@@ -212,16 +220,24 @@ struct HintStore: Sendable {
         {
             return .diskFull
         }
+        var isSoleCopy = receipt?.isSoleCopy == true
+        if injected(.dropsSoleCopies) { isSoleCopy = false }
+        if !hasRoomForSoleCopies(context),
+            isSoleCopy || accounts.account(target, partition).hasSoleCopies
+        {
+            if receipt == nil { reportDrop(of: 1, target, partition, .bytes, &context) }
+            return .overloaded
+        }
         if ObjectPatch.isPatch(record) {
             context.counters.hintsStored += 1
             let name = HintRecord.key(
                 target, key, events: object.context.eventCount, fingerprint: object.fingerprint)
-            write(record, key, patchName: name, target, partition, &context)
+            write(record, key, patchName: name, isSoleCopy: isSoleCopy, target, partition, &context)
             patches.note(key.position, for: target)
             enforceBounds(&context)
         } else if let merged = merge(object, record, into: key, target, context) {
             context.counters.hintsStored += 1
-            write(merged, key, target, partition, &context)
+            write(merged, key, isSoleCopy: isSoleCopy, target, partition, &context)
             enforceBounds(&context)
         }
         guard let receipt else { return nil }
@@ -252,9 +268,8 @@ struct HintStore: Sendable {
     ///
     /// - Parameter patchName: a patch is a record of its own, and is neither merged nor cached.
     private mutating func write(
-        _ record: [UInt8], _ key: ObjectKey, patchName: [UInt8]? = nil, _ target: NodeNumber,
-        _ partition: PartitionID,
-        _ context: inout ShardContext
+        _ record: [UInt8], _ key: ObjectKey, patchName: [UInt8]? = nil, isSoleCopy: Bool = false,
+        _ target: NodeNumber, _ partition: PartitionID, _ context: inout ShardContext
     ) {
         let name = patchName ?? HintRecord.key(target, key)
         let value = HintRecord.value(sinceMs: context.now.wallMs, record: record)
@@ -273,6 +288,7 @@ struct HintStore: Sendable {
         if sizeBefore == 0 { account.records += 1 }
         account.bytes += size - sizeBefore
         if patchName != nil { account.hasPatches = true }
+        if isSoleCopy { account.hasSoleCopies = true }
         changes.note(key, of: target)
         context.write(.put(.hints, key: name, value: value))
         keep(account, of: target, partition, &context)
@@ -365,12 +381,16 @@ struct HintStore: Sendable {
     mutating func start(with records: [HintAccountRecord], _ context: inout ShardContext) {
         if injected(.forgetsHintsAtStart) { return }
         for record in records {
+            let isFallback = context.routing.partitioning.partitions(named: record.partition)
+                .contains { !context.routing.holders(of: $0).contains(context.routing.node) }
             // A corrupt account may still have hints: a delivery finds them.
             let account =
                 (try? HintAccounts.Account(
                     decoding: record.value, now: context.now,
-                    ageMsMax: context.settings.hintAgeMsMax / 2))
-                ?? HintAccounts.Account(records: 1, bytes: 0, oldestMs: context.now.monotonicMs)
+                    ageMsMax: context.settings.hintAgeMsMax / 2, isFallback: isFallback))
+                ?? HintAccounts.Account(
+                    records: 1, bytes: 0, oldestMs: context.now.monotonicMs,
+                    hasSoleCopies: isFallback)
             adopt(account, of: record.target, record.partition, &context)
             if account.hasPatches { patches.noteUnlisted(for: record.target) }
         }
@@ -425,7 +445,8 @@ struct HintStore: Sendable {
         if account.isBlank {
             context.write(.delete(.hints, key: key))
         } else {
-            context.write(.put(.hints, key: key, value: account.encoded(now: context.now)))
+            let value = account.encoded(now: context.now, level: context.routing.level)
+            context.write(.put(.hints, key: key, value: value))
         }
     }
 
@@ -464,8 +485,7 @@ struct HintStore: Sendable {
         keep(account, of: target, partition, &context)
     }
 
-    /// Drops the oldest queues until the rest is within the bound of bytes. Live writes are never
-    /// refused because of hints.
+    /// Drops the oldest queues until the rest is within the bound of bytes.
     private mutating func enforceBounds(_ context: inout ShardContext) {
         while accounts.bytes > context.settings.hintBytesMax, let oldest = accounts.oldest {
             drop(oldest.target, oldest.partition, .bytes, &context)
@@ -508,9 +528,16 @@ struct HintStore: Sendable {
             $0.missedBytes = account.missedBytes + account.bytes
         }
         refusePendingAcks(target, partition, &context)
+        reportDrop(of: account.records, target, partition, bound, &context)
+    }
+
+    private mutating func reportDrop(
+        of records: Int, _ target: NodeNumber, _ partition: PartitionID, _ bound: HintNotice.Bound,
+        _ context: inout ShardContext
+    ) {
         reports.post(.dropped(target, partition), &context)
         context.effects.append(
-            .hintNotice(.dropped(target, partition, records: account.records, past: bound)))
+            .hintNotice(.dropped(target, partition, records: records, past: bound)))
     }
 
     private mutating func removeAll(
