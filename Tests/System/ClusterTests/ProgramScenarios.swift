@@ -19,10 +19,11 @@ extension ClusterScenarios.ProgramScenarios {
         try run(name, on: Cluster(nodes: 3))
     }
 
-    @Test func `programs around language models go on while a node is killed`() throws {
+    @Test(arguments: ["language_models", "llama_index_store"])
+    func `programs around language models go on while a node is killed`(_ name: String) throws {
         let cluster = try Cluster(nodes: 3)
         try cluster.waitForVoters(3)
-        try run("language_models", on: cluster, "\(try #require(cluster.nodes[2].process).pid)")
+        try run(name, on: cluster, "\(try #require(cluster.nodes[2].process).pid)")
     }
 
     private func run(_ name: String, on cluster: Cluster, _ arguments: String...) throws {

@@ -17,3 +17,4 @@ install() {
 install requirements.txt .build/programs
 # These stand apart, since other programs need Debian's versions of some.
 install requirements-recent.txt .build/programs/recent
+install requirements-llama-index.txt .build/programs/llama-index

@@ -1,15 +1,8 @@
-"""LangGraph, RedisVL, langchain-redis and redis-om, unmodified, while a node is killed.
+"""LangGraph, RedisVL, langchain-redis and redis-om, unmodified, while a node is killed."""
 
-Arguments: the ports of three nodes, and the process ID of the third. Each program is a generator
-that writes through one node, yields, and then reads and writes through another.
-"""
-
-import hashlib
 import operator
 import os
-import signal
 import sys
-from concurrent.futures import ThreadPoolExecutor
 from typing import Annotated, TypedDict
 
 sys.path.insert(0, os.path.join(os.environ["PYTHONPATH"], "recent"))
@@ -24,23 +17,14 @@ from langgraph.checkpoint.redis import RedisSaver
 from langgraph.graph import START, StateGraph
 from langgraph.store.redis import RedisStore
 from langgraph.types import Command, interrupt
+from node_failure import DIMENSIONS, TEXTS, embed, run_all
 from redisvl.extensions.cache.llm import SemanticCache
 from redisvl.extensions.message_history import SemanticMessageHistory
+from redisvl.extensions.router import Route, SemanticRouter
 from redisvl.index import SearchIndex
 from redisvl.query import CountQuery, FilterQuery, VectorQuery, VectorRangeQuery
 from redisvl.query.filter import Num, Tag, Text
 from redisvl.utils.vectorize import CustomVectorizer
-
-DIMENSIONS = 64
-TEXTS = ["red apples taste sweet", "trains leave from platform nine", "the cat sleeps all day"]
-
-
-def embed(text, **_):
-    """Texts with the same words are near each other."""
-    vector = [0.0] * DIMENSIONS
-    for word in text.lower().split():
-        vector[hashlib.sha256(word.encode()).digest()[0] % DIMENSIONS] += 1
-    return vector
 
 
 class WordEmbeddings(Embeddings):
@@ -138,6 +122,18 @@ def cache_and_history(name, first, second):
     assert len(history.messages) == 2
 
 
+def router(name, first, second):
+    def connect(url):
+        routes = [Route(name=text.split()[1], references=[text]) for text in TEXTS]
+        return SemanticRouter(f"routes-{name}", routes, CustomVectorizer(embed), redis_url=url)
+
+    connect(first)
+    yield
+    route = connect(second)
+    assert route("the cat sleeps").name == "cat"
+    assert route("unheard of").name is None
+
+
 def langchain(name, first, second):
     def connect(url):
         # The history cannot read FT.INFO in RESP3.
@@ -188,28 +184,4 @@ def object_mapper(name, first, second):
     assert len(list(person.all_pks())) == 3
 
 
-PROGRAMS = [checkpointer, store, search_index, cache_and_history, langchain, object_mapper]
-urls = [f"redis://127.0.0.1:{port}" for port in sys.argv[1:4]]
-
-
-def begin(name, first, second):
-    runs = [program(name, urls[first], urls[second]) for program in PROGRAMS]
-    for run in runs:
-        next(run)
-    return runs
-
-
-def finish(runs):
-    for run in runs:
-        assert next(run, "ended") == "ended"
-
-
-finish(begin("healthy", 0, 2))
-acknowledged_by_third = begin("before", 2, 0)
-with ThreadPoolExecutor() as pool:
-    running = [pool.submit(finish, [run]) for run in begin("during", 0, 1)]
-    os.kill(int(sys.argv[4]), signal.SIGKILL)
-    for each in running:
-        each.result()
-finish(acknowledged_by_third)
-finish(begin("after", 1, 0))
+run_all(checkpointer, store, search_index, cache_and_history, router, langchain, object_mapper)
