@@ -22,13 +22,13 @@ import Testing
     }
 
     private func aggregation(
-        _ steps: String,
+        _ steps: String, query: String = "*",
         schema: String = "SCHEMA city TAG n NUMERIC tags TAG city AS low TAG SORTABLE",
         of values: [String] = hashes, sizeMax: Int = 1 << 20
     ) throws -> Aggregation {
         let schema = try IndexSchema(Self.words(schema))
         var aggregation = Aggregation(
-            try AggregateRequest(Self.words("* " + steps)[...], schema), sizeMax: sizeMax)
+            try AggregateRequest(Self.words(query + " " + steps)[...], schema), sizeMax: sizeMax)
         for (index, fields) in values.enumerated() {
             let reply = Reply.array([.integer(0)] + Self.words(fields).map(Reply.bulk))
             let contents = try #require(KeyContents(reply, isJSON: schema.isJSON))
@@ -169,6 +169,22 @@ import Testing
             steps, schema: "ON JSON SCHEMA $.a[*] AS n NUMERIC",
             of: [#"{"a":[3,4],"b":true,"z":null,"s":"1.50"}"#])
         #expect(Self.text(aggregation.takeReply(count: .max, in: .two)) == expected)
+    }
+
+    @Test func `a match is within all vector ranges`() throws {
+        let type = "VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
+        let (first, second) = (
+            "@a:[VECTOR_RANGE~1~$q]=>{$YIELD_DISTANCE_AS:d}", "@b:[VECTOR_RANGE~1~$q]"
+        )
+        func run(_ query: String) throws -> String {
+            var aggregation = try aggregation(
+                "LOAD 1 __key PARAMS 2 q AAAA DIALECT 2", query: query,
+                schema: "SCHEMA a \(type) b \(type)",
+                of: ["a BBBB b AAAA", "b AAAA", "a AAAA b AAAA"])
+            return Self.text(aggregation.takeReply(count: .max, in: .two))
+        }
+        #expect(try run(first + "~" + second) == "[1 [d 0 __key k2]]")
+        #expect(throws: QueryError.self) { try run(first + "|" + second) }
     }
 
     @Test func `each page counts what was read for it`() throws {

@@ -88,7 +88,7 @@ public struct AggregateRequest: Sendable {
         case "withscores", "withsortkeys", "withpayloads", "explainscore", "nocontent", "expander",
             "payload", "return", "summarize", "highlight":
             throw QueryError("\(reader.name) is not supported on FT.AGGREGATE")
-        default: throw QueryError("Unknown argument `\(reader.name)` of FT.AGGREGATE")
+        default: throw reader.unknownOption
         }
     }
 

@@ -68,9 +68,17 @@ public struct Aggregation: Sendable {
         throws(QueryError)
     {
         guard !isSatisfied else { return }
+        // The index has tested only the last vector clause.
+        var distances: [Float?] = []
+        for range in request.search.earlierRanges {
+            let distance = range.distance(to: contents, request.search.schema)
+            guard distance.isFinite, distance <= range.radius else { return }
+            distances.append(distance)
+        }
         readCount += 1
         let row = try request.columns.row(
-            key: key, score: score, distance: distance, contents, for: request.search,
+            key: key, score: score, distances: distances + [distance], contents,
+            for: request.search,
             sizeMax: sizeMax)
         try pass(row, from: 0, isMatch: true)
     }

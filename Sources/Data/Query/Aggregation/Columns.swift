@@ -12,7 +12,9 @@ struct Columns: Sendable {
 
     private struct Load: Sendable {
         enum Source: Sendable {
-            case key, score, distance
+            case key, score
+            /// An index of `distanceNames`.
+            case distance(Int)
             case field([UInt8]), path(JSONPath)
         }
 
@@ -103,7 +105,8 @@ struct Columns: Sendable {
     /// Call once, after the last step.
     mutating func resolve(for search: SearchRequest) throws(QueryError) {
         // The query's own values are shown unasked, and first.
-        let own = [search.showsScores ? Array("__score".utf8) : nil, search.vector?.distanceName]
+        let score = search.showsScores ? Array("__score".utf8) : nil
+        let own = [score] + search.distanceNames.reversed()
         for case let name? in own where !isGrouped {
             if !named.contains(where: { $0.name == name }) { _ = try add(name, .load) }
             named = named.filter { $0.name == name } + named.filter { $0.name != name }
@@ -118,7 +121,9 @@ struct Columns: Sendable {
     private static func load(
         _ name: [UInt8], _ origin: Origin, into column: Int, for search: SearchRequest
     ) throws(QueryError) -> Load {
-        if name == search.vector?.distanceName { return Load(column: column, source: .distance) }
+        if let clause = search.distanceNames.firstIndex(of: name) {
+            return Load(column: column, source: .distance(clause))
+        }
         if name.elementsEqual("__key".utf8) { return Load(column: column, source: .key) }
         if name.elementsEqual("__score".utf8), search.showsScores {
             return Load(column: column, source: .score)
@@ -153,7 +158,7 @@ struct Columns: Sendable {
     }
 
     func row(
-        key: [UInt8], score: Double, distance: Float?, _ contents: KeyContents,
+        key: [UInt8], score: Double, distances: [Float?], _ contents: KeyContents,
         for search: SearchRequest, sizeMax: Int
     ) throws(QueryError) -> DataRow {
         var (row, room) = (DataRow(), sizeMax)
@@ -162,7 +167,7 @@ struct Columns: Sendable {
                 switch load.source {
                 case .key: .text(key)
                 case .score: .number(score)
-                case .distance: distance.map { .number(Double($0)) }
+                case .distance(let clause): distances[clause].map { .number(Double($0)) }
                 case .field(let name): contents.field(named: name).map { .text($0.value) }
                 case .path(let path): self.value(at: path, of: contents, for: search, sizeMax: room)
                 }
@@ -211,5 +216,11 @@ struct Columns: Sendable {
             items += [.bulk(name), .bulk(value)]
         }
         return items
+    }
+}
+
+extension SearchRequest {
+    fileprivate var distanceNames: [[UInt8]?] {
+        earlierRanges.map(\.distanceName) + [vector?.distanceName]
     }
 }

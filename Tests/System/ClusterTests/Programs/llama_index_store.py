@@ -27,10 +27,11 @@ class WordEmbedding(BaseEmbedding):
 
 def vector_store(name, first, second):
     def connect(url):
+        vector = {"dims": DIMENSIONS, "algorithm": "flat"}
         fields = [
             {"name": "id", "type": "tag"}, {"name": "doc_id", "type": "tag"},
             {"name": "text", "type": "text"}, {"name": "rank", "type": "numeric"},
-            {"name": "vector", "type": "vector", "attrs": {"dims": DIMENSIONS, "algorithm": "flat"}}]
+            {"name": "vector", "type": "vector", "attrs": vector}]
         schema = IndexSchema.from_dict({"index": {"name": name, "prefix": name}, "fields": fields})
         store = RedisVectorStore(schema, redis_url=url)
         # The default transformation would load a tokenizer.
