@@ -17,6 +17,9 @@ public enum DeadlineChange: Sendable, Equatable {
     case remove
     /// Milliseconds since 1970.
     case set(UInt64)
+
+    /// - Parameter deadlineMs: nil for never.
+    public init(to deadlineMs: UInt64?) { self = deadlineMs.map(Self.set) ?? .remove }
 }
 
 /// What a command does to an object, said without causality: the engine adds the dot and the stamp.
@@ -39,8 +42,9 @@ public enum Mutation: Sendable, Equatable {
     /// Replaces all that the coordinator knows of the key; an empty collection deletes it.
     ///
     /// A collection gets no second round (`Overwrite`), in which two of them could remove each
-    /// other. So the command must read a quorum first.
-    indirect case replace(Value, deadlineMs: UInt64?)
+    /// other. So the command must read a quorum first. With `.keep` it leaves the TTL as an edit
+    /// does, so that a concurrent `EXPIRE` or `PERSIST` takes effect.
+    indirect case replace(Value, deadline: DeadlineChange)
 
     /// Whether it replaces the whole value, including what only other replicas hold.
     public var isOverwrite: Bool {

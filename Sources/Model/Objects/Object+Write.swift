@@ -41,7 +41,7 @@ extension Object {
         case .delete: removeValue(write, isDeletion: true)
         case .vacate: vacate(write)
         case .edit(let edits): edit(edits, write)
-        case .replace(let value, let deadlineMs): replace(by: value, deadlineMs: deadlineMs, write)
+        case .replace(let value, let change): replace(by: value, change, write)
         }
         guard write.rules.hasSpans, hasLives || hasFiniteTTL else { return }
         omitImplicitSpans()
@@ -90,7 +90,7 @@ extension Object {
     }
 
     @inline(__always)
-    private func deadline(after change: DeadlineChange, nowMs: UInt64) -> Entry.Deadline {
+    func deadline(after change: DeadlineChange, nowMs: UInt64) -> Entry.Deadline {
         switch change {
         case .set(let deadlineMs): .at(deadlineMs)
         case .remove: .never
@@ -197,7 +197,7 @@ extension Mutation {
     /// Whether a part of a live key's value stays.
     fileprivate var continuesValue: Bool {
         switch self {
-        case .increment, .incrementDecimal, .setDeadline, .edit: true
+        case .increment, .incrementDecimal, .setDeadline, .edit, .replace(_, .keep): true
         case .assign, .delete, .vacate, .replace: false
         }
     }

@@ -1,4 +1,6 @@
+import MartletCausality
 import MartletEssentials
+import MartletObjects
 import MartletRESP
 import Testing
 
@@ -86,6 +88,35 @@ import Testing
             JSON.DEL d → 1
             EXISTS d → 0
             """)
+    }
+
+    @Test(
+        arguments: [#"JSON.SET d $ {"b":2}"#, "JSON.MSET d $ [2]", "JSON.MERGE d $ 2"],
+        [
+            ("PERSIST d", "PEXPIRE d 500", 500), ("PEXPIRE d 900", "PEXPIRE d 500", 500),
+            ("PEXPIRE d 900", "PERSIST d", -1),
+        ])
+    mutating func `a write of the root leaves a concurrent change of the TTL in effect`(
+        write: String, ttl: (before: String, change: String, left: Int)
+    ) {
+        store.rules = .level5(mayRace: true)
+        expect(#"JSON.SET d $ {"a":1} → OK"#)
+        store.run(line: ttl.before)
+        var other = store
+        other.actor = Actor(rawValue: 2 << 48)
+        other.run(line: ttl.change)
+        expect(write + " → OK")
+        store.merge("d", from: other)
+        expect("PTTL d → \(ttl.left)\nJSON.GET d → \(write.split(separator: " ")[3])")
+        other.merge("d", from: store)
+        #expect(other.object("d") == store.object("d"))
+    }
+
+    @Test mutating func `a write of the root after the expiry has no TTL`() {
+        store.rules = .level5(mayRace: true)
+        expect("JSON.SET d $ 1 → OK\nPEXPIRE d 500 → 1")
+        store.nowMs += 500
+        expect("JSON.SET d $ 2 → OK\nPTTL d → -1")
     }
 
     @Test mutating func `bad input is refused with its position, and nothing is stored`() {

@@ -16,6 +16,8 @@ struct ModelStore {
     var collectionSizeMax = Self.valueSizeMax
     var valueSizeMax = Self.valueSizeMax
     var plainStringSizeMax: Int?
+    var actor = Actor(rawValue: 1 << 48)
+    var rules = WriteRules.level4
 
     init(nowMs: UInt64) { self.nowMs = nowMs }
 
@@ -58,15 +60,19 @@ struct ModelStore {
         input.plainStringSizeMax = plainStringSizeMax
         let outcome = request.operation.evaluate(input)
         if let mutation = outcome.mutation {
-            let actor = Actor(rawValue: 1 << 48)
             let dot = Dot(actor: actor, counter: object.context.highestCounter(of: actor) + 1)
             let stamp = max(
                 Timestamp(wallMs: nowMs), Timestamp(rawValue: object.latestStamp.rawValue + 1))
-            object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs)
+            object.write(mutation, dot: dot, stamp: stamp, nowMs: nowMs, rules: rules)
         }
         if exists || outcome.mutation != nil { objects[request.key] = object }
 
         return outcome.reply
+    }
+
+    /// Merges another replica's state of the key.
+    mutating func merge(_ key: String, from other: ModelStore) {
+        _ = objects[Array(key.utf8), default: Object()].merge(other.object(key) ?? Object())
     }
 
     func object(_ key: String) -> Object? { objects[Array(key.utf8)] }

@@ -34,7 +34,8 @@ private struct Network {
         case 1...3 where value != nil: return .setDeadline(.set(site.nowMs + 6))
         case 4 where seed % 2 == 1: return .assign([49], deadline: .keep)
         case 5 where seed % 2 == 1: return .increment(2)
-        case 6: return .replace(value ?? .set([]), deadlineMs: nil)
+        case 6: return .replace(value ?? .set([]), deadline: .remove)
+        case 7: return .replace(value ?? .set([]), deadline: .keep)
         default:
             let index = seed % 2 == 0 ? Int(seed / 2 % 4) : model.number(0..<4)
             return .edit(model.edit(CollectionType.allCases[index], &value, nowMs: site.nowMs))

@@ -342,7 +342,7 @@ struct CollectionRuleTests {
 
     @Test mutating func `views serve ranks, windows and scans`() throws {
         let members = (0..<50).map { ScoredMember(member: [UInt8($0)], score: Double($0 / 2)) }
-        a.write(.replace(.sortedSet(members.reversed()), deadlineMs: 9_000))
+        a.write(.replace(.sortedSet(members.reversed()), deadline: .set(9_000)))
         #expect(a.value == .sortedSet(members) && a.object.deadlineMs == 9_000)
         guard case .sortedSet(let view) = a.object.view(nowMs: 0)?.contents else {
             Issue.record("not a sorted set")

@@ -7,7 +7,7 @@ struct ElementCursorTests {
 
     private func view(of members: [[UInt8]]) -> SetView {
         var site = Site(1)
-        site.write(.replace(.set(members), deadlineMs: nil))
+        site.write(.replace(.set(members), deadline: .remove))
         guard case .set(let view) = site.object.view(nowMs: 0)?.contents else { return .empty }
         return view
     }

@@ -6,14 +6,14 @@ struct RepeatedReplacementTests {
     private var (a, b) = (Site(1), Site(2, nowMs: 2_000))
 
     private func list(_ values: String...) -> Mutation {
-        .replace(.list(values.map(Site.bytes)), deadlineMs: nil)
+        .replace(.list(values.map(Site.bytes)), deadline: .remove)
     }
 
     @Test(arguments: [3, 100])
     mutating func `concurrent copies of one list merge into that list`(count: Int) throws {
         let value = Value.list((0..<count).map { [UInt8($0 % 2)] })
-        a.write(.replace(value, deadlineMs: nil))
-        b.write(.replace(value, deadlineMs: nil))
+        a.write(.replace(value, deadline: .remove))
+        b.write(.replace(value, deadline: .remove))
         try a.sync(&b)
         #expect(a.value == value && a.object == b.object)
     }

@@ -14,7 +14,7 @@ struct StreamRuleTests {
         try a.sync(&b)
         #expect(a.text == "a1 b1 b2 a9" && b.text == a.text)
         #expect(a.stream.count == 3 && a.stream.metadata.entriesAdded == 3)
-        b.write(.replace(try #require(a.value), deadlineMs: nil))
+        b.write(.replace(try #require(a.value), deadline: .remove))
         #expect(b.value == a.value)
     }
 

@@ -73,7 +73,7 @@ enum Reinsertion {
                 let value: Value =
                     end.isOfSortedSet
                     ? .sortedSet(members) : .list(end == .left ? elements : elements.reversed())
-                return Outcome(.ok, .replace(value, deadlineMs: ms == 0 ? nil : ms))
+                return Outcome(.ok, .replace(value, deadline: ms == 0 ? .remove : .set(ms)))
             }
             guard end.isOfSortedSet else {
                 _ = try input.list()

@@ -125,7 +125,7 @@ struct DocumentDraft {
         }
         guard isObject, !replacesRoot else {
             return Outcome(
-                reply, .replace(.document(DocumentValue(text)), deadlineMs: input.expiryMs))
+                reply, .replace(.document(DocumentValue(text)), deadline: .keep))
         }
         let edits = memberEdits
         return edits.isEmpty ? Outcome(reply) : Outcome(reply, .edit(.document(edits)))

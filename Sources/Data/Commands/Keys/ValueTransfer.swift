@@ -202,10 +202,12 @@ extension EvaluationInput {
         if case .string(let bytes) = value, bytes.count <= plainSizeMax {
             return .assign(bytes, deadline: deadline)
         }
-        guard let string = value.sparse else { return .replace(value, deadlineMs: expiryMs) }
+        guard let string = value.sparse else {
+            return .replace(value, deadline: .init(to: expiryMs))
+        }
         return string.count <= plainSizeMax
             ? .assign(string.bytes, deadline: deadline)
-            : .replace(.sparseString(string), deadlineMs: expiryMs)
+            : .replace(.sparseString(string), deadline: .init(to: expiryMs))
     }
 }
 

@@ -142,30 +142,29 @@ extension Object {
                 pages.original = SparseString(original.bytes)
                 edits = .string(pages)
             }
-            create(type, deadlineMs: converts ? deadlineMs : nil, write)
+            create(type, DeadlineChange(to: converts ? deadlineMs : nil), write)
         }
         fill(edits, write)
     }
 
-    mutating func replace(by value: Value, deadlineMs: UInt64?, _ write: Write) {
+    mutating func replace(by value: Value, _ change: DeadlineChange, _ write: Write) {
         let edits: Edits
         let event = write.event
         switch value {
         case .string(let bytes):
-            let mutation = Mutation.assign(bytes, deadline: deadlineMs.map { .set($0) } ?? .remove)
+            let mutation = Mutation.assign(bytes, deadline: change)
             return self.write(mutation, dot: event.dot, stamp: event.stamp, nowMs: write.nowMs)
         case .sparseString(let string): edits = .string(StringEdits(string.pages, .copied))
         case .hash(let fields):
             edits = .hash(
                 fields.map { field in
-                    let deadline = field.deadlineMs.map(DeadlineChange.set) ?? .remove
-                    return .set(field.name, value: field.value, deadline: deadline)
+                    .set(field.name, value: field.value, deadline: .init(to: field.deadlineMs))
                 })
         case .set(let members): edits = .set(members.map { .add($0) })
         case .sortedSet(let members):
             edits = .sortedSet(members.map { .set($0.member, score: $0.score) })
         case .list(let values):
-            create(.list, deadlineMs: deadlineMs, write)
+            create(.list, change, write)
             guard !values.isEmpty else { return removeValue(write, isDeletion: true) }
             let index = indexOfTable(.list)
             collections?.tables[index].fill(list: values, event)
@@ -173,22 +172,28 @@ extension Object {
         case .stream(let stream): edits = .stream(StreamEdits(stream))
         case .document(let document): edits = .document(document.assignments)
         }
-        create(edits.type, deadlineMs: deadlineMs, write)
+        create(edits.type, change, write)
         fill(edits, write)
     }
 
-    /// Supersedes the value by a table without elements. Like a string, a new collection has a TTL
-    /// entry of its own, so that the TTL of an earlier value that it has not seen cannot expire it.
-    private mutating func create(_ type: CollectionType, deadlineMs: UInt64?, _ write: Write) {
-        removeValue(write, isDeletion: false)
-        let event = write.event
-        var ttl = Entry(
-            dot: event.dot, stamp: event.stamp, content: .none,
-            deadline: deadlineMs.map(Entry.Deadline.at) ?? .never)
-        if write.rules.hasSpans, event.stamp > .zero {
-            ttl.span = TTLSpan(since: event.stamp, deadlineMs: deadlineMs, covering: event.stamp)
+    /// Supersedes the value by a table without elements. Unless it keeps the TTL of a collection,
+    /// it gets a TTL entry of its own, so that the TTL of an earlier value that it has not seen
+    /// cannot expire it.
+    private mutating func create(_ type: CollectionType, _ change: DeadlineChange, _ write: Write) {
+        if change == .keep, shownIndex != nil, isLive(nowMs: write.nowMs) {
+            vacate(write)
+        } else {
+            let event = write.event
+            var ttl = Entry(
+                dot: event.dot, stamp: event.stamp, content: .none,
+                deadline: deadline(after: change, nowMs: write.nowMs))
+            if write.rules.hasSpans, event.stamp > .zero {
+                ttl.span = TTLSpan(
+                    since: event.stamp, deadlineMs: ttl.deadlineMs, covering: event.stamp)
+            }
+            removeValue(write, isDeletion: false)
+            insert(ttl)
         }
-        insert(ttl)
         var tables = collections?.tables ?? []
         if !tables.contains(where: { $0.type == type }) {
             tables.insert(CellTable(type), at: tables.count { $0.type.rawValue < type.rawValue })
