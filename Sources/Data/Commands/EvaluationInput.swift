@@ -148,7 +148,7 @@ public struct EvaluationInput: Sendable {
 
     func document() throws(CommandFailure) -> DocumentView? {
         guard let contents else { return nil }
-        guard case .document(let document) = contents else { throw .wrongType }
+        guard case .document(let document) = contents else { throw .notDocument }
         return document
     }
 

@@ -34,19 +34,22 @@ extension Splice {
 extension JSONText {
     private static let comma = [UInt8(ascii: ",")]
 
-    /// - Parameter splices: the result of `outermost`.
-    public func applying(_ splices: [Splice]) -> JSONText {
-        if splices.count == 1, splices[0].range == root {
+    /// - Parameters:
+    ///   - splices: the result of `outermost`.
+    ///   - value: encloses them, and is all that the result has. By default the root.
+    public func applying(_ splices: [Splice], to value: Range<Int>? = nil) -> JSONText {
+        let value = value ?? root
+        if splices.count == 1, splices[0].range == value {
             return JSONText(compact: splices[0].bytes)
         }
-        var (result, copied) = ([UInt8](), 0)
-        result.reserveCapacity(bytes.count + splices.growth)
+        var (result, copied) = ([UInt8](), value.lowerBound)
+        result.reserveCapacity(value.count + splices.growth)
         for splice in splices {
             result += bytes[copied..<splice.range.lowerBound]
             result += splice.bytes
             copied = splice.range.upperBound
         }
-        result += bytes[copied...]
+        result += bytes[copied..<value.upperBound]
         return JSONText(compact: result)
     }
 

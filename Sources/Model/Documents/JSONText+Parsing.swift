@@ -132,8 +132,9 @@ private struct Compactor {
         let isShortest =
             switch form {
             case .integer:
-                text.count < 19 || Int64(decimal: Array(text)) != nil
-                    || UInt64(String(decoding: text, as: UTF8.self)) != nil
+                !text.starts(with: "-0".utf8)
+                    && (text.count < 19 || Int64(decimal: Array(text)) != nil
+                        || UInt64(String(decoding: text, as: UTF8.self)) != nil)
             case .fraction:
                 Self.isShortest(fraction: text.span)
             case .exponent: false

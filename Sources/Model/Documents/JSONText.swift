@@ -83,6 +83,25 @@ public struct JSONText: Sendable, Equatable {
         return children(of: value).first { $0.name.count == name.count && bytes[$0.name] == name }
     }
 
+    public func element(_ index: Int, of value: Range<Int>) -> Child? {
+        kind(of: value) == .array ? children(of: value).dropFirst(index).first { _ in true } : nil
+    }
+
+    /// The value that the same names and indices lead to as to `value` in `other`.
+    public func counterpart(of value: Range<Int>, in other: JSONText) -> Range<Int>? {
+        var (mine, theirs) = (root, other.root)
+        while theirs != value {
+            let children = other.children(of: theirs).enumerated()
+            guard
+                let (index, child) = children.first(where: { $1.value.contains(value.lowerBound) }),
+                let next = other.kind(of: theirs) == .object
+                    ? member(other.bytes[child.name], of: mine) : element(index, of: mine)
+            else { return nil }
+            (mine, theirs) = (next.value, child.value)
+        }
+        return mine
+    }
+
     /// Where the name or value that `range` begins with ends.
     private func end(ofFirstIn range: Range<Int>) -> Int {
         let bytes = bytes.span
@@ -133,20 +152,30 @@ public struct JSONText: Sendable, Equatable {
     }
 
     /// Whether two values are the same, in any order of their members.
-    public func isEqual(_ value: Range<Int>, to theirs: Range<Int>, of other: JSONText) -> Bool {
+    ///
+    /// - Parameter convertsNumbers: whether `1` equals `1.0`.
+    public func isEqual(
+        _ value: Range<Int>, to theirs: Range<Int>, of other: JSONText,
+        convertsNumbers: Bool = false
+    ) -> Bool {
         let kind = kind(of: value)
-        // Equal values differ in length only by the signs of zeros, so the shorter bounds the work.
-        guard kind == other.kind(of: theirs), value.count <= 2 * theirs.count,
-            theirs.count <= 2 * value.count
+        // Equal values differ in length only by their numbers, so the shorter bounds the work.
+        let factor = convertsNumbers ? 8 : 2
+        guard kind == other.kind(of: theirs), value.count <= factor * theirs.count,
+            theirs.count <= factor * value.count
         else { return false }
         if bytes[value] == other.bytes[theirs] { return true }
         switch kind {
         case .null, .boolean, .string: return false
-        case .number: return number(value) == other.number(theirs)
+        case .number:
+            let (left, right) = (number(value), other.number(theirs))
+            if case (.integer, .integer) = (left, right) { return left == right }
+            return convertsNumbers ? left?.value == right?.value : left == right
         case .array, .object:
             guard count(of: value) == other.count(of: theirs) else { return false }
             return zip(sortedChildren(of: value), other.sortedChildren(of: theirs)).allSatisfy {
-                bytes[$0.name] == other.bytes[$1.name] && isEqual($0.value, to: $1.value, of: other)
+                bytes[$0.name] == other.bytes[$1.name]
+                    && isEqual($0.value, to: $1.value, of: other, convertsNumbers: convertsNumbers)
             }
         }
     }

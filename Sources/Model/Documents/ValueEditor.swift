@@ -11,7 +11,7 @@ public final class ValueEditor {
     /// The place of each member. Looked up and never iterated.
     private lazy var places: [ArraySlice<UInt8>: Int] = Dictionary(
         zip(children.map { text.bytes[$0.name] }, 0...), uniquingKeysWith: min)
-    private var addedNames: [[UInt8]] = []
+    private var addedNames: [ArraySlice<UInt8>] = []
     /// They follow `children`. Not in `places`, since changing a lazy property copies it.
     private var addedPlaces: [ArraySlice<UInt8>: Int] = [:]
     /// By place.
@@ -60,10 +60,10 @@ public final class ValueEditor {
 
     private func place(of selector: JSONPath.Selector) -> Int? {
         if case .name(let name) = selector, text.kind(of: value) == .object {
-            return places[name[...]] ?? addedPlaces[name[...]]
+            return places[name] ?? addedPlaces[name]
         }
         guard case .index(let index) = selector, text.kind(of: value) == .array else { return nil }
-        let place = index < 0 ? index + children.count : index
+        let place = index < 0 ? max(0, index + children.count) : index
         return children.indices.contains(place) ? place : nil
     }
 
@@ -71,7 +71,7 @@ public final class ValueEditor {
         guard case .name(let name) = selector, text.kind(of: value) == .object else { return nil }
         let place = children.count + addedNames.count
         addedNames.append(name)
-        addedPlaces[name[...]] = place
+        addedPlaces[name] = place
         return place
     }
 

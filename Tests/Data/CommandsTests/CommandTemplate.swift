@@ -59,7 +59,8 @@ struct CommandTemplate {
         JSON.GET j < $.o.e# >; JSON.GET j $..*; JSON.MGET < j > $.b; JSON.SET|JSON.MERGE j $.o.* 1
         JSON.SET j $.s "V"; JSON.MSET < j $.o.e# 1 >; JSON.DEL|JSON.FORGET|JSON.CLEAR j $.a[*]
         JSON.TYPE|JSON.STRLEN|JSON.OBJLEN|JSON.ARRLEN|JSON.TOGGLE|JSON.OBJKEYS|JSON.RESP j $..*
-        JSON.NUMINCRBY|JSON.NUMMULTBY j $.o.* 2; JSON.STRAPPEND j $..* "V"; JSON.ARRPOP j $..*
+        JSON.NUMINCRBY|JSON.NUMMULTBY j $.o.* 2; JSON.STRAPPEND j $..* "V"
+        JSON.ARRPOP j $..*; JSON.GET j $..[?(@=~"(x+)+y")]
         JSON.ARRAPPEND j $.a < # >; JSON.ARRINSERT j $.a 0 < # >; JSON.ARRINDEX j $..* "V"
         JSON.ARRTRIM j $.a 1 N; JSON.DEBUG MEMORY j $..*; JSON.GET j $.a[?(@=="V")]
         """.split { $0 == ";" || $0.isNewline }.flatMap { line in

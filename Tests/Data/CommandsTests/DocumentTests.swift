@@ -119,6 +119,89 @@ import Testing
         expect("JSON.SET d $ 2 → OK\nPTTL d → -1")
     }
 
+    @Test mutating func `paths follow Redis where it differs from the standard`() {
+        expect(
+            """
+            JSON.SET d $ {"a":[1,2],"$ref":3,"x":1,"o":{"x":2,"l":[1,2]},"f":[1.0,2],"z":-0} → OK
+            JSON.GET d $.a[-5,-0,9007199254740993] → [1,1]
+            JSON.GET d $ref → 3
+            JSON.GET d $.a[?(false)] → [1,2]
+            JSON.GET d $[?(@x==2)].l → [[1,2]]
+            JSON.GET d $[?(@==$.a)] → [[1,2],[1.0,2]]
+            JSON.GET d $[?(@.l[?(@==$.x)]==2)].x → [2]
+            JSON.GET d $.z $.z → {"$.z":[-0.0]}
+            JSON.GET d $.a&b → position 3
+            JSON.GET d $.a.length() → length() is not supported
+            JSON.GET d $[?(@[0,'x']==1)] → not supported
+            JSON.GET d $['\\"'] → unknown escape
+            JSON.GET d $.a[::-0] → invalid step
+            JSON.SET d $.x[0] 1 → out of range
+            JSON.SET d $..x 1 NX → static path
+            """)
+        for (path, wanted) in [("$. o .. l [0] ", "[1]"), ("$.o\n.x", "[2]"), ("$['\t']", "[]")] {
+            #expect(store.run(["JSON.GET", "d", path].map { Array($0.utf8) }) == .bulk(wanted))
+        }
+    }
+
+    @Test mutating func `repeated and nested matches are each changed`() {
+        expect(
+            """
+            JSON.SET d $ {"n":[1],"a":[[1,2],[3,4]]} → OK
+            JSON.NUMINCRBY d $.n[0,0] 1 → [2,3]
+            JSON.ARRPOP d $..* → (3 [3] nil 2 4 nil nil nil nil)
+            JSON.GET d → {"n":[],"a":[[1]]}
+            JSON.ARRAPPEND d $.a[0,0] 0 → (2 3)
+            JSON.SET d $ {"a":{"a":{"k":1}}} → OK
+            JSON.MERGE d $..a {"x":1} → OK
+            JSON.GET d → {"a":{"a":{"k":1,"x":1},"x":1}}
+            """)
+    }
+
+    @Test mutating func `integers and errors are those of Redis`() {
+        expect(
+            """
+            JSON.SET d $ [9223372036854775807,9223372036854775808] → OK
+            JSON.TYPE d $.* → (integer integer)
+            JSON.NUMINCRBY d $[0] 1 → [-9223372036854775808]
+            JSON.ARRLEN d [0] → WRONGTYPE Path '[0]' does not exist or not an array
+            JSON.TOGGLE d [2] → ERR Path '[2]' does not exist or not a bool
+            SET s 1 → OK
+            JSON.ARRLEN s → wrong Redis type
+            JSON.MGET s [0] → (nil)
+            """)
+    }
+
+    @Test(arguments: [
+        ("b", "ab b\na"), ("^b$", ""), ("(?m)^b$", "b\na"), ("b.a", ""), ("(?s)b.a", "b\na"),
+        ("(?i)^[a-b]+$", "ab AA"), ("(?i:É)1|^a(?i)B", "ab é1"), ("^A{2}$|^a{2,}", "AA"),
+        (#"^\w\d$"#, "é1"), (#"\ba\b"#, "b\na"), (#"[^[:alpha:]\s]"#, "é1"), (#"\x{e9}"#, "é1"),
+        ("^(a|b*?)*$", "ab"), ("[a", ""), ("*", ""),
+    ])
+    mutating func `a regular expression selects the strings with a match`(
+        pattern: String, matches: String
+    ) {
+        let quoted = pattern.replacing("\\", with: "\\\\")
+        let wanted = matches.replacing("\n", with: "\\n").split(separator: " ").map { "\"\($0)\"" }
+        expect(
+            """
+            JSON.SET d $ {"p":"\(quoted)","t":["ab","AA","b\\na","é1",1,["b"]]} → OK
+            JSON.GET d $.t[?(@=~"\(quoted)")] → [\(wanted.joined(separator: ","))]
+            JSON.GET d $.t[?(@=~$.p)] → [\(wanted.joined(separator: ","))]
+            """)
+    }
+
+    @Test mutating func `a regular expression takes linear time, within the path's budget`() {
+        expect(
+            """
+            JSON.SET d $ {"p":"(?=a)","s":"\(String(repeating: "a", count: 5000))"} → OK
+            JSON.GET d $[?(@=~"^(a+)+b")] → []
+            JSON.GET d $[?(@=~"(a?){2000}b")] → too expensive
+            JSON.GET d $[?(@=~"((){99999}){99999}")] → too expensive
+            JSON.GET d $[?(@=~$.p)] → look-around is not supported
+            JSON.GET absent $[?(@=~"[a&&b]")] → not supported
+            """)
+    }
+
     @Test mutating func `bad input is refused with its position, and nothing is stored`() {
         let deep = String(repeating: "[", count: 128) + String(repeating: "]", count: 128)
         expect(

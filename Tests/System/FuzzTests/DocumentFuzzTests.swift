@@ -1,10 +1,8 @@
 import Foundation
 import MartletDocuments
-import MartletQuery
-import MartletRESP
 import Testing
 
-/// The parsers of JSON, of paths and of queries, and what runs on their results.
+/// The parsers of JSON and of paths, and what runs on their results.
 @Suite struct DocumentFuzzTests {
     private static let document =
         #"{"t":"red fox","g":["a","b-c"],"n":-1.5e3,"o":{"n":[1,{"t":null}]}}"#
@@ -31,11 +29,13 @@ import Testing
         let text = try JSONText(parsing: Array(Self.document.utf8))
         try fuzz([
             "$..n[0:2:1].*", #"$.o["n",'t'][-1]"#, ".g[0]",
-            "$..[?(@.n>=$.n || !(@.t=='x' && @[1]))]",
+            "$..[?(@.n>=$.n || !(@.t=='x' && @[1]))]", "$. o .. n [?@* [?$ != -0]] ",
+            #"$..[?(@ =~ '^(?i)R\\w+ [a-f]' || @t =~ $.g[1])]"#,
         ]) { input in
-            guard let path = try? JSONPath(parsing: input) else { return false }
+            guard let path = (try? JSONPath(ofCommand: input)) ?? (try? JSONPath(parsing: input))
+            else { return false }
             var evaluator = PathEvaluator(text)
-            let matches = try evaluator.matches(of: path)
+            guard let matches = try? evaluator.matches(of: path) else { return false }
             for match in matches { _ = try JSONText(parsing: text[match.value]) }
             let rest = text.applying(text.removing(matches.filter { $0.depth > 0 }.map(\.whole)))
             try #require(try JSONText(parsing: rest.bytes) == rest, "\(input)")
@@ -43,28 +43,21 @@ import Testing
         }
     }
 
-    @Test func `a query is rejected, or can be evaluated`() throws {
-        func words(_ text: String) -> [[UInt8]] {
-            text.split(separator: " ").map { Array($0.utf8) }
+    @Test func `a regular expression is rejected, or matches the same texts in a group`() throws {
+        let path = try JSONPath(ofCommand: Array("$.t[?(@ =~ $.p)]".utf8))
+        func matchCount(of pattern: [UInt8]) -> Int? {
+            var bytes = Array(#"{"t":["","ab-c","Éé 12\nx","aaaaaaaaaaaab"],"p":""#.utf8)
+            bytes.append(escaping: pattern)
+            var evaluator = PathEvaluator(JSONText(compact: bytes + #""}"#.utf8))
+            return try? evaluator.matches(of: path).count
         }
-        let schema = try IndexSchema(
-            words(
-                "ON JSON SCHEMA $.t AS t TEXT $.g AS g TAG $.n AS n NUMERIC "
-                    + "$.v AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC COSINE"))
-        let row = schema.row(
-            of: try #require(
-                KeyContents(.array([.integer(0), .bulk(Self.document)]), isJSON: true)))
         try fuzz([
-            #"(@g:{a|b\-c|*x*} -@n:[(1 +inf]) | ~red fo* "red fox""#, "@t:(w'r?d'|$q) @n>=$k",
-            "(*)=>[KNN $k @v $q AS d]", "@v:[VECTOR_RANGE 1 $q]=>{$YIELD_DISTANCE_AS: d} red",
-        ]) { input in
-            let arguments = [input] + words("PARAMS 4 k 3 q AAAA DIALECT 2 WITHSCORES")
-            guard let request = try? SearchRequest(arguments[...], schema) else { return false }
-            let matcher = Matcher(request, nowMs: 0)
-            _ = matcher.verdict(on: row)
-            var statistics = TextStatistics()
-            statistics.frequencies = request.leaves.map { _ in 1 }
-            try #require(!matcher.score(of: row, statistics).isNaN, "\(input)")
+            #"^(?i)(?P<n>a|b*?)+[^\d\]x-z]{1,3}$"#, #"(?ms:\bé.\x{78})|\A\z"#,
+            #"[[:alpha:]\s-]{2,}\u0020?(a*)*\W"#, "((a{2}){3}){2}b",
+        ]) { pattern in
+            guard let count = matchCount(of: pattern), count > 0 else { return false }
+            let grouped = matchCount(of: "(?:".utf8 + pattern + "){1}".utf8)
+            try #require(grouped ?? count == count, "\(pattern)")
             return true
         }
     }

@@ -7,9 +7,11 @@ extension RequestArguments {
     func path(_ index: Int) throws(CommandFailure) -> JSONPath {
         guard index < argumentCount else { return .legacyRoot }
         do {
-            return try JSONPath(parsing: argument(index))
+            return try JSONPath(ofCommand: argument(index))
         } catch {
-            throw CommandFailure("ERR invalid JSON path: \(error)")
+            throw CommandFailure(
+                "ERR invalid JSON path: Error occurred at position \(error.offset), \(error.reason)"
+            )
         }
     }
 
@@ -17,7 +19,9 @@ extension RequestArguments {
         do {
             return try JSONText(parsing: argument(index))
         } catch {
-            throw CommandFailure("ERR invalid JSON: \(error)")
+            let isText = String(validating: argument(index), as: UTF8.self) != nil
+            throw CommandFailure(
+                "ERR invalid JSON: \(error)" + (isText ? "" : ". Couldn't parse as UTF-8 string"))
         }
     }
 
@@ -38,21 +42,32 @@ extension RequestArguments {
         guard index < argumentCount else { return fallback }
         return Int(min(max(try requiredInteger(index), -1 << 40), 1 << 40))
     }
-
-    func checkCount(atMost count: Int) throws(CommandFailure) {
-        guard argumentCount > count else { return }
-        let name = String(decoding: argument(0), as: UTF8.self).lowercased()
-        throw CommandFailure("ERR wrong number of arguments for '\(name)' command")
-    }
 }
 
+/// Programs look for Redis' words in these.
 extension CommandFailure {
+    static let notDocument = CommandFailure(wrongType.text + ": existing key has wrong Redis type")
+
     static let noDocument = CommandFailure(
         "ERR could not perform this operation on a key that doesn't exist")
 
     static func noValue(at path: JSONPath) -> CommandFailure {
-        let text = String(decoding: path.text.prefix(128), as: UTF8.self)
-        return CommandFailure("ERR Path '\(text)' does not exist")
+        CommandFailure("ERR " + absence(of: path))
+    }
+
+    /// - Parameter exists: whether the path has a value of another kind.
+    static func noValue(of kind: JSONText.Kind, at path: JSONPath, exists: Bool) -> CommandFailure {
+        let mismatch =
+            switch kind {
+            case .number: "does not contains a number"
+            case .array, .object: "not an " + kind.name
+            case .null, .boolean, .string: "not a " + kind.name
+            }
+        return CommandFailure("\(exists ? "WRONGTYPE" : "ERR") \(absence(of: path)) or \(mismatch)")
+    }
+
+    private static func absence(of path: JSONPath) -> String {
+        "Path '\(String(decoding: path.text.prefix(128), as: UTF8.self))' does not exist"
     }
 
     static func wrongKind(_ found: String, expected: JSONText.Kind) -> CommandFailure {
@@ -77,6 +92,8 @@ extension JSONText.Kind {
 extension JSONText {
     /// As `JSON.TYPE` replies it.
     func typeName(of value: Range<Int>) -> String {
-        if case .integer = number(value) { "integer" } else { kind(of: value).name }
+        let isInteger =
+            kind(of: value) == .number && !bytes[value].contains(where: ".e".utf8.contains)
+        return isInteger ? "integer" : kind(of: value).name
     }
 }

@@ -55,17 +55,8 @@ struct DocumentDraft {
         do {
             return try evaluator.matches(of: path)
         } catch {
-            throw CommandFailure(
-                "ERR the path selects more than \(PathEvaluator.matchesMax) values, or is too "
-                    + "expensive to evaluate")
+            throw CommandFailure("ERR \(error)")
         }
-    }
-
-    /// Each value once, for a command that changes them.
-    mutating func distinctMatches(of path: JSONPath) throws(CommandFailure) -> [Match] {
-        let all = try matches(of: path)
-        var starts = Set<Int>()
-        return all.count < 2 ? all : all.filter { starts.insert($0.value.lowerBound).inserted }
     }
 
     // MARK: Bounds
@@ -84,18 +75,22 @@ struct DocumentDraft {
                 + "and each top-level member counts \(Value.elementOverhead) more)")
     }
 
+    /// Call before so many bytes are read or copied.
+    mutating func spend(_ size: Int) throws(CommandFailure) {
+        work += size
+        guard work > Self.workMax + 32 * text.bytes.count else { return }
+        throw CommandFailure(
+            "ERR the changes are too expensive together: each further path with a wildcard, slice "
+                + "or filter, and each match within another, reads the document again")
+    }
+
     // MARK: Writing
 
     mutating func apply(_ all: [Splice]) throws(CommandFailure) {
         let splices = all.count < 2 ? all : all.outermost
         guard !splices.isEmpty else { return }
         if splices.growth > 0 { try checkSize(text.bytes.count + splices.growth) }
-        work += evaluator.spent + text.bytes.count
-        guard work <= Self.workMax + 32 * text.bytes.count else {
-            throw CommandFailure(
-                "ERR the paths are too expensive to evaluate together: each with a wildcard, "
-                    + "slice or filter reads the document again")
-        }
+        try spend(evaluator.spent + text.bytes.count)
         if splices[0].range == text.root {
             replacesRoot = !isPartial
         } else if !isPartial, text.kind(of: text.root) == .object {
@@ -125,7 +120,8 @@ struct DocumentDraft {
         }
         guard isObject, !replacesRoot else {
             return Outcome(
-                reply, .replace(.document(DocumentValue(text)), deadline: .keep))
+                reply, .replace(.document(DocumentValue(text)), deadline: .keep)
+            )
         }
         let edits = memberEdits
         return edits.isEmpty ? Outcome(reply) : Outcome(reply, .edit(.document(edits)))

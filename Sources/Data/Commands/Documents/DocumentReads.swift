@@ -6,7 +6,8 @@ internal import MartletRESP
 /// Commands that read documents.
 enum DocumentReads {
     static func get(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        var (layout, paths, index) = (JSONLayout(), PathList(), 2)
+        var (layout, paths, pathCount, index) = (JSONLayout(), PathList(), 0, 2)
+        var seen = Set<[UInt8]>()
         while index < arguments.argumentCount {
             let value = index + 1 < arguments.argumentCount ? arguments.argument(index + 1) : nil
             var count = 2
@@ -17,19 +18,24 @@ enum DocumentReads {
             case ("format", .some): throw CommandFailure("ERR FORMAT is not supported")
             case ("noescape", _): count = 1
             default:
-                paths.append(try arguments.path(index))
+                if seen.insert(arguments.argument(index)).inserted {
+                    paths.append(try arguments.path(index))
+                }
+                pathCount += 1
                 count = 1
             }
             index += count
         }
         if paths.isEmpty { paths.append(.legacyRoot) }
-        let members = paths.members
+        let (members, areNamed) = (paths.members, pathCount > 1)
         return KeyOperation(.read) { [layout, paths] input throws(CommandFailure) in
+            // Not `notDocument`, because `JSON.MGET` of feature level 5 compares the whole text.
+            if input.exists, input.typeName != DocumentValue.typeName { throw .wrongType }
             guard var draft = try DocumentDraft(input, members: members) else {
                 return Outcome(.null)
             }
             let sizeMax = input.replySizeMax
-            let text = try draft.text(at: paths, sizeMax: sizeMax)
+            let text = try draft.text(at: paths, areNamed: areNamed, sizeMax: sizeMax)
             guard let formatted = layout.format(text, sizeMax: sizeMax) else {
                 throw .replyTooLarge(sizeMax: sizeMax)
             }
@@ -38,7 +44,6 @@ enum DocumentReads {
     }
 
     static func type(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try arguments.checkCount(atMost: 3)
         let path = try arguments.path(2)
         return KeyOperation(.read) { input throws(CommandFailure) in
             var reply = Reply.null
@@ -54,25 +59,34 @@ enum DocumentReads {
 
     static func length(of kind: JSONText.Kind) -> CommandImplementation.KeyParser {
         { arguments throws(CommandFailure) in
-            try arguments.checkCount(atMost: 3)
-            return inspect(kind, at: try arguments.path(2)) { text, value in
+            let path = try arguments.path(2)
+            let absence: CommandFailure =
+                kind == .object ? .noValue(of: kind, at: path, exists: false) : .noDocument
+            return inspect(
+                kind, at: path, absence: path.isLegacy ? nil : absence, namesKind: kind != .array
+            ) { text, value in
                 .integer(Int64(text.string(value)?.count ?? text.count(of: value)))
             }
         }
     }
 
     static func keys(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try arguments.checkCount(atMost: 3)
-        return inspect(.object, at: try arguments.path(2)) { text, value in
+        let path = try arguments.path(2)
+        return inspect(
+            .object, at: path, absence: path.isLegacy ? nil : .noDocument, namesKind: false
+        ) { text, value in
             .array(text.children(of: value).map { .bulk(text.unescaped($0.name)) })
         }
     }
 
     static func index(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try arguments.checkCount(atMost: 6)
+        guard arguments.argumentCount <= 6 else {
+            throw CommandFailure("ERR wrong number of arguments for 'json.arrindex' command")
+        }
         let (path, wanted) = (try arguments.path(2), try arguments.json(3))
         let (start, stop) = (try arguments.arrayIndex(4, or: 0), try arguments.arrayIndex(5, or: 0))
-        return inspect(.array, at: path, needsKey: true) { text, array in
+        return inspect(.array, at: path, absence: .noValue(at: path), namesKind: true) {
+            text, array in
             let count = text.count(of: array)
             let first = start < 0 ? start + count : min(start, count - 1)
             let end = stop <= 0 ? stop + count : stop
@@ -85,7 +99,6 @@ enum DocumentReads {
     }
 
     static func resp(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try arguments.checkCount(atMost: 3)
         let path = try arguments.path(2)
         return KeyOperation(.read) { input throws(CommandFailure) in
             guard var draft = try DocumentDraft(input, members: [path].members) else {
@@ -104,7 +117,6 @@ enum DocumentReads {
 
     /// `JSON.DEBUG MEMORY`: the bytes of the compact text.
     static func memory(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try arguments.checkCount(atMost: 4)
         let path = try arguments.path(3)
         return KeyOperation(.read) { input throws(CommandFailure) in
             guard var draft = try DocumentDraft(input, members: [path].members) else {
@@ -119,14 +131,16 @@ enum DocumentReads {
 
     /// A command that replies with something about each match of one kind, and null for the others.
     ///
-    /// - Parameter needsKey: whether an absent key is an error also for a legacy path.
+    /// - Parameters:
+    ///   - absence: the error for an absent key; nil to reply null.
+    ///   - namesKind: whether the error for a legacy path's value of another kind names that.
     private static func inspect(
-        _ kind: JSONText.Kind, at path: JSONPath, needsKey: Bool = false,
+        _ kind: JSONText.Kind, at path: JSONPath, absence: CommandFailure?, namesKind: Bool,
         _ reply: @escaping @Sendable (JSONText, Range<Int>) -> Reply
     ) -> KeyOperation {
         KeyOperation(.read) { input throws(CommandFailure) in
             guard var draft = try DocumentDraft(input, members: [path].members) else {
-                guard path.isLegacy, !needsKey else { throw .noDocument }
+                if let absence { throw absence }
                 return Outcome(.null)
             }
             let (matches, text) = (try draft.matches(of: path), draft.text)
@@ -144,6 +158,7 @@ enum DocumentReads {
                 return Outcome(.null)
             }
             guard text.kind(of: value) == kind else {
+                guard namesKind else { throw .noValue(of: kind, at: path, exists: true) }
                 throw .wrongKind(text.typeName(of: value), expected: kind)
             }
             return Outcome(reply(text, value))
@@ -152,16 +167,19 @@ enum DocumentReads {
 }
 
 extension DocumentDraft {
-    /// What `JSON.GET` replies. Several paths are the names of an object.
-    fileprivate mutating func text(at paths: PathList, sizeMax: Int) throws(CommandFailure)
+    /// What `JSON.GET` replies.
+    ///
+    /// - Parameter areNamed: whether the paths are the names of an object.
+    fileprivate mutating func text(at paths: PathList, areNamed: Bool, sizeMax: Int)
+        throws(CommandFailure)
         -> [UInt8]
     {
         let isLegacy = paths.areLegacy
-        if isLegacy, paths.count == 1, paths[0].isRoot { return text.bytes }
+        if isLegacy, !areNamed, paths[0].isRoot { return text.bytes }
         var result: [UInt8] = []
         result.reserveCapacity(paths[0].isRoot ? text.bytes.count + 2 : 0)
         for path in paths {
-            if paths.count > 1 {
+            if areNamed {
                 result += (result.isEmpty ? "{\"" : ",\"").utf8
                 result.append(escaping: path.text)
                 result += "\":".utf8
@@ -178,7 +196,7 @@ extension DocumentDraft {
             }
             if !isLegacy { result.append(UInt8(ascii: "]")) }
         }
-        if paths.count > 1 { result.append(UInt8(ascii: "}")) }
+        if areNamed { result.append(UInt8(ascii: "}")) }
         return result
     }
 }

@@ -8,7 +8,6 @@ enum DocumentWrites {
     enum Condition { case always, ifAbsent, ifPresent }
 
     static func set(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        let (path, value) = (try arguments.path(2), try arguments.json(3))
         var (condition, index) = (Condition.always, 4)
         while index < arguments.argumentCount {
             switch arguments.keyword(index) {
@@ -20,14 +19,19 @@ enum DocumentWrites {
                 guard ["fp16", "bf16", "fp32", "fp64"].contains(arguments.keyword(index)) else {
                     throw CommandFailure("ERR FPHA must be FP16, BF16, FP32 or FP64")
                 }
-            case "format": throw CommandFailure("ERR FORMAT is not supported")
+            case "format" where index + 1 < arguments.argumentCount:
+                index += 1
+                guard ["json", "string"].contains(arguments.keyword(index)) else {
+                    throw CommandFailure("ERR a FORMAT other than JSON is not supported")
+                }
             default: throw .syntax
             }
             index += 1
         }
+        let (path, value) = (try arguments.path(2), try arguments.json(3))
         return write(arguments) { [condition] input throws(CommandFailure) in
             if condition == .ifPresent, !input.exists { return Outcome(.null) }
-            var draft = try draft(input, for: [path])
+            var draft = try draft(input, first: path, members: [path].members)
             if path.isRoot, condition == .ifAbsent, input.exists { return Outcome(.null) }
             let isSet = try draft.set(path, to: value, path.isRoot ? .always : condition)
             return try draft.outcome(isSet ? .ok : .null)
@@ -44,7 +48,7 @@ enum DocumentWrites {
         let isCheck = arguments.keyword(2) == "check"
         return KeyOperation(.readModifyWrite, payloadSize: arguments.size(from: 3)) {
             [paths, values] input throws(CommandFailure) in
-            var draft = try draft(input, for: paths)
+            var draft = try draft(input, first: paths.first, members: paths.members)
             var editor = ValueEditor(draft.text)
             for (path, value) in zip(paths, values) where !editor.set(path, to: value) {
                 try draft.apply(editor.splices)
@@ -57,12 +61,12 @@ enum DocumentWrites {
         }
     }
 
-    /// For setting the paths in this order.
-    private static func draft(_ input: EvaluationInput, for paths: some Collection<JSONPath>)
+    /// For setting paths that depend on `members`.
+    private static func draft(_ input: EvaluationInput, first: JSONPath?, members: [[UInt8]]?)
         throws(CommandFailure) -> DocumentDraft
     {
-        if paths.first?.isRoot == true { return try DocumentDraft(replacing: input) }
-        guard let draft = try DocumentDraft(input, members: paths.members) else {
+        if first?.isRoot == true { return try DocumentDraft(replacing: input) }
+        guard let draft = try DocumentDraft(input, members: members) else {
             throw CommandFailure("ERR new objects must be created at the root")
         }
         return draft
@@ -79,24 +83,35 @@ enum DocumentWrites {
             if patchesRoot, let existing = try DocumentDraft(input, members: names) {
                 draft = existing
             } else {
-                draft = try Self.draft(input, for: [path])
+                draft = try Self.draft(input, first: path, members: [path].members)
             }
-            let (matches, text) = (try draft.distinctMatches(of: path), draft.text)
+            let (matches, text) = (try draft.matches(of: path), draft.text)
             // As in Redis, a new value is stored as it is given, with its nulls.
             if matches.isEmpty {
                 guard try draft.set(path, to: patch, .always) else { return Outcome(.null) }
             } else {
-                try draft.checkSize(matches.count * patch.bytes.count)
                 try DocumentDraft.checkDepth((matches.map(\.depth).max() ?? 0) + patch.depth)
                 let outer = matches.map { Splice($0.value, with: []) }.outermost.map(\.range)
+                try draft.checkSize(outer.count * patch.bytes.count)
                 try draft.apply(outer.map { Splice($0, with: text.merging(patch, into: $0)) })
+                // Matches within others are patched afterwards, if their places still exist.
+                let starts = Set(outer.map(\.lowerBound))
+                for match in matches
+                where (kind == .object || kind == .array)
+                    && !starts.contains(match.value.lowerBound)
+                {
+                    try draft.spend(match.depth * (text.bytes.count + draft.text.bytes.count))
+                    guard let value = draft.text.counterpart(of: match.value, in: text) else {
+                        continue
+                    }
+                    try draft.apply([Splice(value, with: draft.text.merging(patch, into: value))])
+                }
             }
             return try draft.outcome(.ok)
         }
     }
 
     static func delete(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try arguments.checkCount(atMost: 3)
         let path = try arguments.path(2)
         return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             if path.isRoot, try input.document() != nil { return Outcome(.integer(1), .delete) }
@@ -111,7 +126,6 @@ enum DocumentWrites {
 
     /// Empties arrays and objects, and sets numbers to 0.
     static func clear(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try arguments.checkCount(atMost: 3)
         let path = try arguments.path(2)
         return KeyOperation(.readModifyWrite) { input throws(CommandFailure) in
             guard var draft = try DocumentDraft(input, members: [path].members) else {
@@ -143,7 +157,7 @@ extension DocumentDraft {
     fileprivate mutating func set(
         _ path: JSONPath, to value: JSONText, _ condition: DocumentWrites.Condition
     ) throws(CommandFailure) -> Bool {
-        let found = try matches(of: path)
+        let found = condition == .ifAbsent && !path.isDefinite ? [] : try matches(of: path)
         if let depth = found.lazy.map(\.depth).max() {
             guard condition != .ifAbsent else { return false }
             if depth > 0 { try Self.checkDepth(depth + value.depth) }
@@ -152,14 +166,14 @@ extension DocumentDraft {
         }
         guard condition != .ifPresent else { return false }
         guard let (parentPath, last) = path.definiteEnd else {
-            throw CommandFailure("ERR only a path of names and indices can create a value")
+            throw CommandFailure(
+                "ERR wrong static path: only a path of names and indices can create a value")
         }
-        guard let parent = try matches(of: parentPath).first else { return false }
         guard case .name(let name) = last else {
-            guard text.kind(of: parent.value) == .array else { return false }
             throw CommandFailure("ERR array index out of range")
         }
-        guard text.kind(of: parent.value) == .object else { return false }
+        guard let parent = try matches(of: parentPath).first, text.kind(of: parent.value) == .object
+        else { return false }
         try Self.checkDepth(parent.depth + 1 + value.depth)
         let member = Array("\"".utf8) + name + "\":".utf8 + value.bytes
         try apply([text.appending(member, to: parent.value)])

@@ -61,6 +61,9 @@ public struct IndexSchema: Sendable {
         if let type = fields.compactMap(\.sixthLevelType).first {
             sixthLevelFeature = "a \(type) field"
         }
+        if let field = fields.first(where: { $0.path?.needsSixthLevel == true }) {
+            sixthLevelFeature = "the syntax of the path '\(field.identifier.shown)'"
+        }
         indefiniteCount = fields.count { $0.path?.isDefinite == false }
         sources = isJSON ? fields.compactMap(\.path).members : fields.map(\.identifier).distinct
     }

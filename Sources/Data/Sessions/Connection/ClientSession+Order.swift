@@ -179,7 +179,9 @@ private struct BurstBody: TransactionBody {
     }
 }
 extension Reply {
-    fileprivate var isFailedRead: Bool { isError && self != .error(CommandFailure.wrongType.text) }
+    fileprivate var isFailedRead: Bool {
+        if case .error(let text) = self { !text.hasPrefix("WRONGTYPE") } else { false }
+    }
     /// An error without an outcome token, such as a script's, does not count.
     var hasUnknownOutcome: Bool {
         guard case .error(let text) = self, case let line = ErrorLine(text) else { return false }
