@@ -7,6 +7,7 @@ import random
 import re
 import sys
 import threading
+import time
 from collections.abc import Callable
 from pathlib import Path
 
@@ -16,10 +17,15 @@ from harness.nodes import Node
 from harness.programs import REPOSITORY, Process
 from harness.resp import Connection
 from harness.waiting import wait_for
+from workers.libraries import Application
+
+from .stage import receive, send
 
 CACHE_KEYS = 20_000
 # A quarter of what all keys would take.
 CACHE_SIZE = "5mb"
+COUNTERS = 8
+EXPIRING_MS = 5000
 JOB = str(Path(__file__).with_name("job.rb"))
 AGENT = REPOSITORY / "Tests/System/ClusterTests/Programs/langgraph_agent.py"
 
@@ -37,6 +43,10 @@ class Clients:
         self.counts: collections.Counter[str] = collections.Counter()
         # By teller: the transfers that were sent and are not known to have taken effect.
         self.unknown: collections.Counter[str] = collections.Counter()
+        # By counter, the highest value that a reply has shown.
+        self.seen: collections.Counter[str] = collections.Counter()
+        # Keys with a TTL, and when each has certainly expired.
+        self.expiring: collections.deque[tuple[str, float]] = collections.deque()
         nodes[0].martletctl("keyspace", "set", "cache:", f"size-max={CACHE_SIZE}", "evict=lru")
 
     def repeat(self, step: Callable[[Connection], None], pause: float) -> None:
@@ -59,6 +69,35 @@ class Clients:
         else:
             expect(key, value, cached_value(key))
         self.counts["cache hits" if value else "cache misses"] += 1
+
+    def pipeline(self, connection: Connection) -> None:
+        """Each read must see the increment before it, and no increment may count twice."""
+        keys = [f"counter:{number}" for number in range(COUNTERS)]
+        commands = [[name, key] for name in ("INCR", "GET") for key in keys]
+        self.unknown.update(keys)
+        send(connection, *commands)
+        for name, key in commands:
+            result = receive(connection)
+            if result.is_disconnected:
+                raise ConnectionError(result.error)
+            if result.error:
+                self.counts[re.sub(r"\d+", "N", f"pipelined errors '{result.error}'")] += 1
+                continue
+            value, last = int(result.reply or 0), self.seen[key]
+            if not last + (name == "INCR") <= value <= last + self.unknown[key]:
+                raise Failure(f"{name} {key} gave {value} after {last}")
+            self.unknown[key] -= value - last
+            self.seen[key] = value
+        self.counts["pipelines"] += 1
+
+    def write_expiring(self, connection: Connection) -> None:
+        key = f"session:{random.getrandbits(64)}"
+        connection.call("SET", key, cached_value(key), "PX", EXPIRING_MS)
+        self.expiring.append((key, time.monotonic() + EXPIRING_MS / 1000 + 1))
+        self.counts["expiring writes"] += 1
+        while self.expiring[0][1] < time.monotonic():
+            expired, _ = self.expiring.popleft()
+            expect(expired, connection.call("GET", expired), None)
 
     def transfer(self, prefix: str, teller: str, connection: Connection) -> None:
         counter, accounts = prefix + teller, bank.accounts(prefix)
@@ -86,8 +125,12 @@ class Sidekiq:
             return stack.enter_context(Process(line, folder / log, variables))
 
         self.folder = folder
-        start("worker.log", "sidekiq", "--require", JOB, "--concurrency", "5")
+        self.worker = start("worker.log", "sidekiq", "--require", JOB, "--concurrency", "5")
         self.producer = start("producer.log", "ruby", "-W0", "-r", JOB, "-e", "enqueue_forever")
+
+    def check(self) -> None:
+        if self.worker.poll() is not None:
+            raise Failure(f"the Sidekiq worker has exited:\n{self.worker.output[-2000:]}")
 
     def jobs(self, log: str) -> list[str]:
         return re.findall(r"(?m)^job (\d+)$", (self.folder / log).read_text(errors="replace"))
@@ -102,9 +145,37 @@ class Sidekiq:
         runs = self.jobs("worker.log")
         lost = sorted(enqueued - set(runs))
         repeated = len(runs) - len(set(runs))
-        summary = f"of {len(enqueued):,} jobs, {repeated} ran twice and {len(lost)} never"
+        summary = f"of {len(enqueued):,} Sidekiq jobs, {repeated} ran twice and {len(lost)} never"
         if lost or repeated:
             raise Failure(f"{summary}; lost: {lost[:100]}")
+        return summary
+
+
+class Celery:
+    """A worker and a producer with default settings."""
+
+    def __init__(self, node: Node, folder: Path, stack: contextlib.ExitStack) -> None:
+        self.application = Application("celery", node.address, folder, stack)
+        self.application.worker.expect("Celery's first job", self.application.has_run_job)
+        self.application.enter("busy")
+
+    def check(self) -> None:
+        if self.application.has_exited():
+            raise Failure(f"the Celery worker has exited:\n{self.application.outcome().details}")
+
+    def finish(self) -> str:
+        """Raises if an acknowledged job never runs, or any job twice."""
+        self.application.enter("last")
+        with contextlib.suppress(Failure):
+            wait_for(
+                "the last jobs",
+                lambda: self.application.has_run_job() and not self.application.outcome().lost)
+        outcome = self.application.outcome()
+        summary = (
+            f"of {outcome.enqueued:,} Celery jobs, {outcome.duplicated} ran twice and "
+            f"{outcome.lost} never")
+        if outcome.state != "ok" or outcome.lost or outcome.duplicated:
+            raise Failure(f"{summary}; the worker is {outcome.state}\n{outcome.details}")
         return summary
 
 

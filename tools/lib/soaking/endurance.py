@@ -1,4 +1,4 @@
-"""Five nodes serve Sidekiq, LangGraph, a cache and bank transfers through faults and maintenance.
+"""Five nodes serve job queues, LangGraph and other clients through faults and maintenance.
 
 Nothing that was acknowledged may be lost. Memory, disk use and descriptors must level off: their
 peaks in the last third of the run are compared with those in the middle third.
@@ -23,7 +23,7 @@ from harness.checks import Failure
 from harness.nodes import SMALL, Node, Nodes, wait_until_healthy
 from harness.waiting import wait_for
 
-from soaking.applications import Clients, LangGraph, Sidekiq
+from soaking.applications import Celery, Clients, LangGraph, Sidekiq
 
 SETTINGS = SMALL | {"request-timeout-ms": 2000}
 EVENT_SECONDS = 30
@@ -42,9 +42,10 @@ def usage(node: Node) -> list[float]:
 
 
 class Soak:
-    """The first node meets no fault, so that its leaks add up.
+    """The first node keeps its process, so that its leaks add up.
 
-    It also serves Sidekiq, which drops the jobs that it has popped if its server goes away.
+    The next two serve the workers. They are stalled and restarted, but not killed: as on Redis,
+    a job is lost if its server dies between the pop and the reply.
     """
 
     def __init__(self, group: Nodes) -> None:
@@ -57,16 +58,22 @@ class Soak:
     def say(self, text: str) -> None:
         print(f"{time.monotonic() - self.began:5.0f} s  {text}", flush=True)
 
-    def choose(self, action: str) -> Node:
-        node = random.choice(self.nodes[1:])
+    def choose(self, action: str, first: int = 0) -> Node:
+        node = random.choice(self.nodes[first:])
         self.say(f"{action} {node.name}")
         return node
 
     def kill(self) -> None:
-        node = self.choose("killing")
+        node = self.choose("killing", first=3)
         node.kill()
         time.sleep(random.uniform(0, 10))
         node.start()
+
+    def wipe(self) -> None:
+        node = self.choose("wiping", first=3)
+        node.kill()
+        shutil.rmtree(node.data)
+        node.start(join=self.nodes[0].peer_address)
 
     def stall(self) -> None:
         process = self.choose("stalling").process
@@ -101,7 +108,7 @@ class Soak:
         self.nodes[0].martletctl("backup", self.group.folder / "backups")
 
     def disturb(self, seconds: float, check_clients: Callable[[], None]) -> None:
-        cycle = [self.stall, self.kill, self.back_up, self.fill_disk, self.restart_all]
+        cycle = [self.stall, self.kill, self.back_up, self.fill_disk, self.restart_all, self.wipe]
         events = itertools.chain(cycle, [self.join], itertools.cycle(cycle))
         pause = due = min(EVENT_SECONDS, seconds / 15)
         while (elapsed := time.monotonic() - self.began) < seconds:
@@ -129,16 +136,21 @@ class Soak:
     def run(self, seconds: float) -> None:
         clients = Clients(self.nodes)
         with contextlib.ExitStack() as stack:
-            sidekiq = Sidekiq(self.nodes[0], self.group.folder, stack)
+            sidekiq = Sidekiq(self.nodes[1], self.group.folder, stack)
+            celery = Celery(self.nodes[2], self.group.folder, stack)
             agent = LangGraph(self.nodes, self.group.folder, stack)
-            pool = stack.enter_context(ThreadPoolExecutor(8))
+            pool = stack.enter_context(ThreadPoolExecutor(16))
             stack.callback(clients.stop.set)
-            running = [pool.submit(clients.repeat, clients.use_cache, 0.01) for _ in range(2)] + [
+            steps = [clients.use_cache, clients.use_cache, clients.write_expiring]
+            running = [pool.submit(clients.repeat, step, 0.01) for step in steps]
+            running.append(pool.submit(clients.repeat, clients.pipeline, 0.05))
+            running += [
                 pool.submit(clients.repeat, partial(clients.transfer, prefix, teller), 0.1)
                 for prefix in bank.PREFIXES for teller in ("a", "b")]
 
             def check_clients() -> None:
-                agent.check()
+                for program in (agent, sidekiq, celery):
+                    program.check()
                 for client in filter(Future.done, running):
                     client.result()
 
@@ -153,6 +165,7 @@ class Soak:
                 bank.check(node, clients.bank.acknowledged)
             self.say(agent.finish())
             self.say(sidekiq.finish())
+            self.say(celery.finish())
             if growing:
                 raise Failure(f"still growing: {'; '.join(growing)}")
 

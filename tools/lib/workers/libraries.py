@@ -8,8 +8,6 @@ from typing import NamedTuple
 
 from harness.programs import REPOSITORY, Process
 
-from .servers import Servers
-
 DEBIAN = ["/usr/bin/python3", "-m"]
 CELERY_APP, RQ_APP = "workers.programs.celery_app", "workers.programs.rq_app"
 BULLMQ = [REPOSITORY / ".build/bullmq/bin/python", "-m", "workers.programs.bullmq_app"]
@@ -56,16 +54,17 @@ class Application:
     """A library's worker and producer, which run until the stack ends."""
 
     def __init__(
-        self, name: str, servers: Servers, folder: Path, stack: contextlib.ExitStack
-    ) -> None:
+        self, name: str, address: str, folder: Path, stack: contextlib.ExitStack,
+        sentinels: Sequence[str] = (),
+    ) -> None:  # fmt: skip
         library = LIBRARIES[name]
         self._folder = folder / name
         self._folder.mkdir()
         (self._folder / "runs").touch()
         self.enter("first")
         variables = {
-            "QUEUE": name, "REDIS_URL": f"redis://{servers.address}",
-            "SENTINELS": " ".join(servers.sentinels if library.uses_sentinel else []),
+            "QUEUE": name, "REDIS_URL": f"redis://{address}",
+            "SENTINELS": " ".join(sentinels if library.uses_sentinel else []),
             "PYTHONPATH": str(REPOSITORY / "tools/lib"), "PYTHONDONTWRITEBYTECODE": "1",
         }  # fmt: skip
         self.worker, self.producer = (

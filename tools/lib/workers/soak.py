@@ -55,7 +55,9 @@ def run_on(
         servers = (
             Cluster(folder, options.binaries.resolve(), stack) if server == "martlet"
             else Control(folder, stack))
-        running = {name: Application(name, servers, folder, stack) for name in options.libraries}
+        running = {
+            name: Application(name, servers.address, folder, stack, servers.sentinels)
+            for name in options.libraries}
         for name, each in running.items():
             each.worker.expect(f"the first job of {name} on {server}", each.has_run_job)
         if load == "busy":

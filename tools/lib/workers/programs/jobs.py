@@ -11,7 +11,8 @@ URL = os.environ["REDIS_URL"]
 SENTINELS = os.environ["SENTINELS"].split()
 # Both a job's length and the pause between jobs, so that a fault finds a busy worker in a job.
 SECONDS = 0.2
-TICKS_MAX = 10_000
+# A day.
+TICKS_MAX = 432_000
 
 
 def perform(job: str) -> None:
