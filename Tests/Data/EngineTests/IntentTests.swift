@@ -38,7 +38,7 @@ import Testing
 
     @Test func `a crash of all nodes keeps all of a commit above 16 MiB`() throws {
         // Without pages, these strings are stored with their zeros.
-        let test = try SessionCluster(nodes: 5) { $0.featureLevel = .fifth }
+        let test = try SessionCluster(nodes: 5) { $0.plainStringSizeMax = .max }
         let keys = [test.keys { $0.contains(1) }[0], test.keys { !$0.contains(1) }[0]]
         try test.send("[SETRANGE \(keys[0]) 9000000 x, SETRANGE \(keys[1]) 9000000 x]")
         let first = ObjectKey(Array(keys[0].utf8))

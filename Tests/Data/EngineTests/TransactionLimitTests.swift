@@ -15,6 +15,8 @@ import Testing
         throws -> Cluster
     {
         var options = ClusterOptions(nodes: nodes, mode: .ordered, hasDetectors: true)
+        // So that a short command can make a large value.
+        options.plainStringSizeMax = .max
         change(&options)
         let cluster = try Cluster(options)
         cluster.wait(ms: 3000)
@@ -30,21 +32,20 @@ import Testing
         return try #require(reply)
     }
 
-    /// From feature level 6 on, the strings are paged and stay small.
     private func grow(_ keys: [String], to size: Int, _ cluster: Cluster) throws -> Reply {
         let script = keys.map { "SETRANGE \($0) \(size) x" }.joined(separator: ";")
         return try ask([["EVAL", script, "0"]], cluster)
     }
 
     @Test func `a large commit outlasts an overload`() throws {
-        let cluster = try makeCluster { ($0.bounds.writeBytes, $0.featureLevel) = (300, .fifth) }
+        let cluster = try makeCluster { $0.bounds.writeBytes = 300 }
         let keys = (0..<18).map { "k\($0)" }
         #expect(try !grow(keys, to: 1 << 20, cluster).isError)
         for key in keys { #expect(try ask([["EXISTS", key]], cluster) == .integer(1)) }
     }
 
     @Test func `short commands cannot rewrite strings without bound`() throws {
-        let cluster = try makeCluster(nodes: 1) { $0.featureLevel = .fifth }
+        let cluster = try makeCluster(nodes: 1)
         let keys = (0..<6).map { "k\($0)" }
         let error = try #require(try grow(keys, to: 16_000_000, cluster).errorLine)
         #expect(error.outcome == .notDone && error.message.contains("rewrites at most"))
@@ -53,7 +54,7 @@ import Testing
 
     @Test func `a deletion that would lock too many bytes runs key by key, and is counted`() throws
     {
-        let cluster = try makeCluster(nodes: 1) { $0.featureLevel = .fifth }
+        let cluster = try makeCluster(nodes: 1)
         let keys = (0..<5).map { "k\($0)" }
         for key in keys { try #require(try !grow([key], to: 16_000_000, cluster).isError) }
         #expect(try ask([["UNLINK"] + keys], cluster) == .integer(5))

@@ -137,6 +137,20 @@ extension ClusterScenarios.IndexScenarios {
         }
     }
 
+    @Test func `an index that is dropped and created again is complete at once`() throws {
+        let node = try Server.alone()
+        try createIndex(node)
+        try addBooks(node)
+        try waitUntilBuilt([node])
+        #expect(try run(node, "FT.DROPINDEX books") == .ok)
+        #expect(try run(node, "FT._LIST") == .array([]))
+        #expect(try !node.martletctl("indexes").output.contains("books"))
+        #expect(try run(node, "DEL book:993") == .integer(1))
+        try createIndex(node)
+        #expect(try node.martletctl("indexes").output.contains("100.0 %"))
+        #expect(try search(node) == result(99, 983, 973))
+    }
+
     @Test func `dropping an index needs write access to its keys, and to no others`() throws {
         let node = try Server.alone()
         try createIndex(node)
