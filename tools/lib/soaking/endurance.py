@@ -149,8 +149,9 @@ class Soak:
                 for prefix in bank.PREFIXES for teller in ("a", "b")]
 
             def check_clients() -> None:
-                for program in (agent, sidekiq, celery):
-                    program.check()
+                agent.check()
+                sidekiq.check()
+                celery.check()
                 for client in filter(Future.done, running):
                     client.result()
 
