@@ -159,9 +159,6 @@ public struct WriteQuorum: Sendable {
     /// Whether the write has succeeded, or failed: the client is to be answered once.
     public private(set) var isDecided = false
 
-    /// The write has reached its quorum by other messages.
-    public mutating func markDecided() { isDecided = true }
-
     public func isPending(_ place: Int) -> Bool { pending.contains(place) }
 
     /// Takes note of `event`. The client is answered once, so later events yield `.none`.

@@ -40,8 +40,6 @@ extension BlockPlace {
         self.init(table: String(name), offset: offset, size: size)
     }
 
-    var endOffset: UInt64 { offset + UInt64(size + martlet_block_trailer_size) }
-
     /// Puts an empty block here, durably. A bad sector may refuse the write, or stay unreadable
     /// after it: the block then reads as empty until the database is closed.
     func blank(in directory: String) throws(StorageError) {

@@ -25,7 +25,9 @@ import Testing
 
     @Test func `storing a user keeps the effect of any sequence of rules`() throws {
         let targets = ["@all", "@read", "@fast", "@admin", "get", "set", "config", "config|get"]
-        let commands: [CommandID] = [.get, .set, .mget, .ping, .configGet, .configSet, .configHelp]
+        let commands: [CommandID] = [
+            .get, .set, CommandID(named: "mget"), .ping, .configGet, .configSet, .configHelp,
+        ]
         var random = SeededRandom(seed: 1)
         for _ in 0..<30 {
             var users = UserDirectory()

@@ -161,7 +161,3 @@ extension KeyBatches {
             })
     }
 }
-
-extension CommandID {
-    public static let mget = CommandID(named: "mget")
-}

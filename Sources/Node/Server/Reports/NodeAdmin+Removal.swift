@@ -197,7 +197,7 @@ extension NodeAdmin {
                     "Nothing is moved: their \(placed) vnodes count as unreachable "
                         + "until 'martletctl forget' reassigns them. Until then, requests fail "
                         + "where fewer than r or w replicas are left, "
-                        + "unless they use lower quorums.")
+                        + "except for reads and plain SETs with lower quorums.")
             }
         }
         let voters = consensus?.voters ?? []

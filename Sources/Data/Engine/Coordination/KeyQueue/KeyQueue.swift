@@ -7,8 +7,8 @@ typealias QueueID = SlabID<KeyQueue>
 typealias LaneID = SlabID<KeyLane>
 typealias EntryID = SlabID<QueueEntry>
 
-/// The commands on one key that have not run yet. It is the only place where a command waits, and
-/// the only thing that keeps commands in order.
+/// The commands on one key that have not run yet. Outside a transaction's branch it is the only
+/// place where a command waits, and the only thing that keeps commands in order.
 ///
 /// **The passing rule.** A command never passes one of its own connection, and never waits for one
 /// of another connection. So the queue has a FIFO `KeyLane` for each connection, and only the head

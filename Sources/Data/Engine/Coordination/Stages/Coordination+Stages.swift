@@ -21,7 +21,7 @@ enum Passage<Result> {
 ///     execute    by its kind: evaluate it, or start the round that it needs
 ///
 /// Each stage lets the command pass, or returns the `Step` that ends the attempt. A write then goes
-/// on to `replicate` and `answer`.
+/// on to `replicate` and `answer`. Steps that need only their branch skip them: see `takeStep`.
 extension Coordination {
 
     mutating func attempt(
