@@ -253,6 +253,9 @@ TABLES = {
               "{count TLSAcceptor.handshakesMax} at once on a port."),
         Limit("Connections to the admin port", "{count HTTPConnections.countMax}",
               "The body of a request may have {size HTTPServer.bodyBytesMax}."),
+        Limit("The part of a command that `MONITOR` shows", "{size MonitorEvent.shownSizeMax}"),
+        Limit("A collection that `martletctl restore --replace` replaces atomically",
+              "{size KeyRestore.atomicSizeMax}", "A larger one is [written in parts](backups.md)."),
         Limit("[Jobs](jobs.md) that a node runs at once", "{count JobBoard.runningMax}"),
         Limit("The result of a job", "{count JobSpec.topMax} `TOP` keys",
               "Prefixes are shortened until there are at most {count Jobs/Groups.countMax} "
