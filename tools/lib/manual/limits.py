@@ -177,6 +177,9 @@ TABLES = {
         Limit("A path", "{size JSONPath+Parsing.sizeMax}",
               "Its filters may be nested {count JSONPath+Parsing.depthMax} deep, and it may "
               "select {count PathEvaluator.matchesMax} values."),
+        Limit("A regular expression in a path", "{count RegexSyntax.depthMax} levels of groups",
+              "It may compile to {count RegexProgram.statesMax} states, which large repetition "
+              "counts can exceed. Matching it counts as work of the path."),
         Limit("The work of evaluating a path", "grows with the document",
               "A path with `..` or filters can read the same values many times. It is rejected "
               "as too expensive once it has read about {size small_path_work} in a document of 1 "
