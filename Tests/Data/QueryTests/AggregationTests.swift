@@ -121,6 +121,7 @@ import Testing
 
     private static let refusals = [
         ("APPLY @nope AS v", "`nope` not loaded"), ("GROUPBY 1 @nope", "No such property `nope`"),
+        ("GROUPBY 1 n", "Did you mean `@n`?"),
         ("GROUPBY 1 @n SORTBY 1 @city", "`city` not loaded"),
         ("APPLY @city AS v", "consider using EXISTS"), ("APPLY @city+1 AS v", "to a number"),
         ("APPLY 1+ AS v", "offset 2"),

@@ -13,10 +13,13 @@ import Testing
         (options.mode, options.featureLevel) = (.available, level)
         let cluster = try Cluster(options)
         let arguments = ["SCHEMA", "n", "NUMERIC"].map { Array($0.utf8) }
-        let index = IndexDefinition(
-            token: 0, name: Array("all".utf8), isJSON: false, prefixes: [[]], arguments: arguments)
-        cluster.governance.propose(.createIndex(index), at: 1)
-        cluster.wait(ms: 2000)
+        for (token, name) in ["all", "other"].enumerated() {
+            let index = IndexDefinition(
+                token: UInt64(token), name: Array(name.utf8), isJSON: false, prefixes: [[]],
+                arguments: arguments)
+            cluster.governance.propose(.createIndex(index), at: 1)
+            cluster.wait(ms: 1000)
+        }
         for number in 1...2 {
             #expect(cluster.ask("HSET k\(number) n \(number)", at: 1) == .integer(1))
         }
@@ -61,6 +64,18 @@ import Testing
         #expect(try ask(deletion, of: cluster, at: 2) == .error("ERR Cursor does not exist"))
         let read = "FT.CURSOR READ all \(try open("COUNT 1 MAXIDLE 100", on: cluster))"
         #expect(try ask(read, of: cluster, at: 1) == .error("ERR Cursor not found"))
+    }
+
+    @Test func `the cursors of one index leave room for those of another`() throws {
+        let cluster = try cluster(at: .highest)
+        let connection = try #require(cluster.connect(to: 1, loop: 0, isObserved: false))
+        var replies: [Reply] = []
+        for index in Array(repeating: "all", count: 129) + ["other"] {
+            let command = ["FT.AGGREGATE", index, "*", "WITHCURSOR", "COUNT", "1"]
+            cluster.send([command], on: connection) { replies.append($0) }
+            cluster.wait(ms: 50)
+        }
+        #expect(replies.count == 130 && replies.indices.filter { replies[$0].isError } == [128])
     }
 
     @Test func `level 5 searches, but refuses aggregations and other nodes' cursors`() throws {

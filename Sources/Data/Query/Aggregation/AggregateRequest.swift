@@ -24,12 +24,12 @@ public struct AggregateRequest: Sendable {
     private var scorer: [[UInt8]] = []
     private var addsScores = false
     private var expressionsSize = 0
+    private let argumentsSize: Int
 
     /// - Parameter arguments: the query and its options.
     public init(_ arguments: ArraySlice<[UInt8]>, _ schema: IndexSchema) throws(QueryError) {
-        guard arguments.count <= Self.argumentsMax,
-            arguments.reduce(0, { $0 + $1.count }) <= Self.sizeMax
-        else {
+        argumentsSize = arguments.reduce(0) { $0 + $1.count }
+        guard arguments.count <= Self.argumentsMax, argumentsSize <= Self.sizeMax else {
             throw QueryError(
                 "an aggregation has at most \(Self.argumentsMax) arguments, of \(Self.sizeMax) bytes"
             )
@@ -41,6 +41,11 @@ public struct AggregateRequest: Sendable {
         if addsScores { searchArguments += [Array("WITHSCORES".utf8)] + scorer }
         search = try SearchRequest(searchArguments[...], schema, isInternal: true)
         try columns.resolve(for: search)
+    }
+
+    /// About the bytes that it holds. A byte of an expression can become a node of its tree.
+    public var size: Int {
+        4096 + 2 * argumentsSize + Datum.overhead * (expressionsSize + steps.count)
     }
 
     /// The fields or top-level members that a match and its row need; nil for all.
@@ -114,7 +119,12 @@ public struct AggregateRequest: Sendable {
 
     private mutating func readGrouping(_ reader: inout ArgumentReader) throws(QueryError) {
         var (names, keys, reducers) = ([[UInt8]](), [Int](), [Reducer]())
-        for name in try reader.list().map(\.withoutAtSign) {
+        for given in try reader.list() {
+            guard case let name = given.withoutAtSign, name != given else {
+                throw QueryError(
+                    "Bad arguments for GROUPBY: Unknown property `\(given.shown)`. Did you mean "
+                        + "`@\(given.shown)`?")
+            }
             keys.append(try columns.column(toRead: name, else: "No such property `\(name.shown)`"))
             names.append(name)
         }

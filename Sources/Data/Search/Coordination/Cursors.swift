@@ -5,27 +5,29 @@ internal import MartletQuery
 struct Cursors: Sendable {
     typealias Cursor = Locked<QueryProgress<AggregatePage>>
 
+    /// The count is for each index, as in Redis.
     private static let (countMax, sizeMax) = (128, 128 << 20)
 
-    private var paused: [(id: Int64, cursor: Cursor, size: Int, endMs: UInt64)] = []
+    private var paused: [(id: Int64, indexID: UInt32, cursor: Cursor, size: Int, endMs: UInt64)] =
+        []
 
     /// Returns false if there is no room for it.
     mutating func store(_ cursor: Cursor, as id: Int64, nowMs: UInt64) -> Bool {
         removeIdle(nowMs: nowMs)
-        let (size, idleMs) = cursor.update {
-            ($0.consumer.size, $0.consumer.aggregation.request.cursor?.idleMs ?? 0)
+        let (indexID, rowsSize, request) = cursor.update {
+            ($0.index.id, $0.consumer.size, $0.consumer.aggregation.request)
         }
-        guard paused.count < Self.countMax, paused.reduce(size, { $0 + $1.size }) <= Self.sizeMax
+        let size = rowsSize + request.size
+        guard paused.count(where: { $0.indexID == indexID }) < Self.countMax,
+            paused.reduce(size, { $0 + $1.size }) <= Self.sizeMax
         else { return false }
-        paused.append((id, cursor, size, nowMs + UInt64(idleMs)))
+        paused.append((id, indexID, cursor, size, nowMs + UInt64(request.cursor?.idleMs ?? 0)))
         return true
     }
 
     mutating func take(_ id: Int64, ofIndex indexID: UInt32, nowMs: UInt64) -> Cursor? {
         removeIdle(nowMs: nowMs)
-        let place = paused.firstIndex {
-            $0.id == id && $0.cursor.update { $0.index.id == indexID }
-        }
+        let place = paused.firstIndex { $0.id == id && $0.indexID == indexID }
         return place.map { paused.remove(at: $0).cursor }
     }
 
