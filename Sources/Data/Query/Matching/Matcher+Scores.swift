@@ -24,26 +24,6 @@ public struct TextStatistics: Sendable {
     fileprivate func keyCount(of term: Int) -> Double {
         term < frequencies.count ? frequencies[term] : 1
     }
-
-    fileprivate func isAbsent(_ predicate: Predicate) -> Bool {
-        switch predicate.kind {
-        case .nothing: true
-        case .term(let term, _): keyCount(of: term) == 0
-        case .leaf, .any: !predicate.parts.isEmpty && predicate.parts.allSatisfy(isAbsent)
-        default: false
-        }
-    }
-
-    /// At most so many keys match. Redis orders the parts of a conjunction by it.
-    fileprivate func estimate(of predicate: Predicate) -> Double {
-        switch predicate.kind {
-        case .term(let term, _): keyCount(of: term)
-        case .all, .phrase: 0
-        case .leaf where !predicate.parts.isEmpty, .any:
-            predicate.parts.reduce(0) { $0 + estimate(of: $1) }
-        default: keyCount
-        }
-    }
 }
 
 extension Matcher {
@@ -134,13 +114,14 @@ extension Matcher {
         let isUnion = predicate.kind != .all && predicate.kind != .phrase
         var parts = predicate.parts
         // Redis replaces a union by its only part that some key has.
-        if predicate.kind == .any, parts.count(where: { !context.statistics.isAbsent($0) }) == 1,
-            let only = parts.first(where: { !context.statistics.isAbsent($0) })
-        {
-            return share(of: only, in: row, context)
+        if predicate.kind == .any {
+            let present = parts.filter { !isAbsent($0, context.statistics) }
+            if present.count == 1, holds(present[0], row, isNear: context.isNear) {
+                return share(of: present[0], in: row, context)
+            }
         }
         if context.needsPositions, predicate.proximity?.isOrdered == false {
-            parts = parts.map { ($0, context.statistics.estimate(of: $0)) }
+            parts = parts.map { ($0, estimate(of: $0, context.statistics)) }
                 .sorted { $0.1 < $1.1 }.map(\.0)
         }
         var (total, count, squares, previous) = (Share(), 0, 0.0, [Int]())
@@ -160,6 +141,29 @@ extension Matcher {
             total.spread = squares > 0 ? Int(squares.squareRoot()) : max(count - 1, 1)
         }
         return total
+    }
+
+    private func isAbsent(_ predicate: Predicate, _ statistics: TextStatistics) -> Bool {
+        guard spend(Self.stepWork) else { return false }
+        return switch predicate.kind {
+        case .nothing: true
+        case .term(let term, _): statistics.keyCount(of: term) == 0
+        case .leaf, .any:
+            !predicate.parts.isEmpty && predicate.parts.allSatisfy { isAbsent($0, statistics) }
+        default: false
+        }
+    }
+
+    /// Redis orders the parts of a conjunction by how many keys they may match, with conjunctions first.
+    private func estimate(of predicate: Predicate, _ statistics: TextStatistics) -> Double {
+        guard spend(Self.stepWork) else { return 0 }
+        return switch predicate.kind {
+        case .term(let term, _): statistics.keyCount(of: term)
+        case .all, .phrase: 0
+        case .leaf where !predicate.parts.isEmpty, .any:
+            predicate.parts.reduce(0) { $0 + estimate(of: $1, statistics) }
+        default: statistics.keyCount
+        }
     }
 
     /// The least distance between two lists of positions, or the first that is at most 1. It is 0

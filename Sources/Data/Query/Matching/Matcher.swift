@@ -18,6 +18,8 @@ public final class Matcher {
     private static let workMax = 256 << 20
     /// A distance on the Earth, and a stem, take as long as comparing so many bytes.
     private static let (distanceWork, stemWork) = (512, 64)
+    /// Of visiting a predicate.
+    static let stepWork = 16
 
     /// The bytes that it may have compared so far.
     public private(set) var work = 0
@@ -99,6 +101,7 @@ public final class Matcher {
     }
 
     func holds(_ predicate: Predicate, _ row: borrowing Row, isNear: Bool) -> Bool {
+        guard spend(Self.stepWork) else { return false }
         switch predicate.kind {
         case .everything, .optional: return true
         case .nothing: return false

@@ -43,21 +43,19 @@ extension Row {
 
     /// That of the commonest word, or of the inflections of one stem.
     func peakFrequency(_ schema: IndexSchema, _ stemmer: Stemmer) -> Double {
-        // Only sums of whole numbers and maximums depend on the order of these.
-        var words: [ArraySlice<UInt8>: (own: Double, asInflection: Double)] = [:]
+        // For each word: its own frequency, and what it adds to that of its stem. These are whole
+        // numbers, so the order of adding them does not matter.
+        var words: [ArraySlice<UInt8>: SIMD2<Double>] = [:]
         var stems: [[UInt8]: Double] = [:]
         forEachWord(schema) { word, index, _ in
             let field = schema.fields[index]
-            let (own, asInflection) = words[word] ?? (0, 0)
-            words[word] = (
-                own + field.frequency(isInflection: false),
-                asInflection + (field.has(.noStem) ? 0 : field.frequency(isInflection: true))
-            )
+            let asInflection = field.has(.noStem) ? 0 : field.frequency(isInflection: true)
+            words[word, default: .zero] += SIMD2(field.frequency(isInflection: false), asInflection)
         }
         for (word, frequency) in words where word.count >= Stem.inflectionSizeMin {
             let stem = stemmer.stem(word)
-            if stem[...] != word { stems[stem, default: 0] += frequency.asInflection }
+            if stem[...] != word { stems[stem, default: 0] += frequency.y }
         }
-        return max(words.values.lazy.map(\.own).max() ?? 0, stems.values.max() ?? 0)
+        return max(words.values.lazy.map(\.x).max() ?? 0, stems.values.max() ?? 0)
     }
 }

@@ -7,6 +7,8 @@ extension TextStatistics {
     private static let sampleCount = 256
     /// Of objects that are not indexed yet, most of which may have other prefixes.
     private static let scannedMax = 4096
+    /// Long texts and long queries make the sample smaller: see `Matcher.work`.
+    private static let workMax = 64 << 20
     /// The postings of a term with fewer keys in the sample are counted, since the sample's error
     /// would exceed a fifth.
     private static let rareCount = 25
@@ -20,14 +22,19 @@ extension TextStatistics {
         let (index, terms) = (order.query.index, order.query.request.terms)
         var (count, length, scannedCount, end) = (0, 0.0, 0, Position?.none)
         var (counts, row) = (terms.map { _ in 0 }, Row(of: index.schema))
+        let matcher = Matcher(order.query.request, nowMs: order.task.nowMs)
         func goesOn(at position: Position) -> Bool {
-            if count >= Self.sampleCount || scannedCount >= Self.scannedMax { end = position }
+            if count >= Self.sampleCount || scannedCount >= Self.scannedMax
+                || matcher.work > Self.workMax
+            {
+                end = position
+            }
             return end == nil
         }
         func note(_ row: Row) {
             guard row.state == .shown else { return }
             (count, length) = (count + 1, length + row.length(index.schema))
-            for term in terms.indices where postings.matcher.has(terms[term], row) {
+            for term in terms.indices where matcher.has(terms[term], row) {
                 counts[term] += 1
             }
         }

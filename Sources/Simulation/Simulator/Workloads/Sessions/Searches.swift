@@ -1,6 +1,7 @@
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
+internal import MartletQuery
 internal import MartletRESP
 internal import MartletRecords
 
@@ -93,15 +94,16 @@ final class Searches: Routine {
     private func define(_ round: Round, _ random: inout SeededRandom) {
         guard proposedNs.map({ $0 + Self.proposeNs < cluster.timeNs }) ?? true,
             let node = cluster.members.filter(\.isRunning).randomElement(using: &random),
-            let all = node.process?.shards[0].topology.indexes.all
+            let topology = node.process?.shards[0].topology
         else { return }
-        let name = Array(round.prefix.utf8)
+        let (all, name) = (topology.indexes.all, Array(round.prefix.utf8))
+        let format = topology.featureLevel < .sixth ? [] : [IndexSchema.formatOption]
         let words =
             ["ON", round.isJSON ? "JSON" : "HASH", "PREFIX", "1", round.prefix, "SCHEMA"]
             + ItemQuery.schema(isJSON: round.isJSON)
         let definition = IndexDefinition(
             token: cluster.timeNs, name: name, isJSON: round.isJSON, prefixes: [name],
-            arguments: words.map { Array($0.utf8) })
+            arguments: format + words.map { Array($0.utf8) })
         if round.awaitsRetirement, cluster.options.isAtHighestLevel,
             let index = all.first(where: { $0.name == name })
         {
