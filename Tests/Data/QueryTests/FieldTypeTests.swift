@@ -40,6 +40,19 @@ import Testing
         }
     }
 
+    @Test(arguments: [("$", false), ("$[*]", true)])
+    func `several vectors need a path with several matches`(_ path: String, _ isValid: Bool) throws
+    {
+        let field =
+            "ON JSON SCHEMA \(path) AS v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2"
+        let contents = try #require(
+            KeyContents(.array([.integer(0), .bulk("[[1],[2]]")]), isJSON: true))
+        #expect(try IndexSchema(words(field)).row(of: contents).has(0))
+        #expect(
+            try IndexSchema([IndexSchema.formatOption] + words(field)).row(of: contents).has(0)
+                == isValid)
+    }
+
     /// The bits of 3 and of 0.5.
     private static let vectors: [(String, UInt64, UInt64)] = [
         ("FLOAT16", 0x4200, 0x3800), ("BFLOAT16", 0x4040, 0x3F00),

@@ -53,6 +53,7 @@ import Testing
         ("@title:dogs brown", [1]), ("@title:dogs bro*", []), ("-brown quick", [0]),
         // A field of another type, or of none, has no matches.
         ("@nope:dog", []), ("-@title:{dogs}", [0, 1, 2]), ("@tags:[1 2] | brown", [1]), ("q*", []),
+        ("ärger | quick @sold:{true}", [1, 2]), ("ärger | fox | quick @sold:{true}", [1]),
         (#"@tags:{"a-b"}"#, [0]), ("@tags:{a-b}", [0]), ("@tags:{a.b}", []),
         ("@year:[--1999,2e3]", [0]),
         (#""dogs quick""#, [0]), (#""a quick fox""#, []), ("(quick foxes)=>{$slop:0}", [0]),
@@ -68,7 +69,8 @@ import Testing
         ("-brown -ärger", [0]), ("@title:memories|dogs", [0, 1]), ("@title:dogs|brown", [0, 1]),
         ("@title:dogs brown", []), ("@title:dogs bro*", [1]), ("quick brown|ärger", [1, 2]),
         ("@title:(@body:fox)", []), ("~brown ärger", [0, 1, 2]),
-        ("@tags:{carpets} | pets", [0, 1, 2]), (#""quick the fox""#, [0]), ("w'?rger'", []),
+        ("@tags:{carpets} | pets", [0, 1, 2]), ("@tags:{x} | pe* @sold:{true}", [1]),
+        (#""quick the fox""#, [0]), ("w'?rger'", []),
     ]
 
     @Test(arguments: firstDialect)

@@ -105,6 +105,15 @@ import Testing
                 == .array([.integer(1), .bulk("k"), .bulk("#1.5"), fields]))
     }
 
+    @Test(arguments: [("t", "t B g x"), ("t AS s", "s b t B g x")])
+    func `the contents begin with what they are sorted by`(_ field: String, _ shown: String) throws
+    {
+        let schema = try IndexSchema(words("SCHEMA \(field) TEXT SORTABLE"))
+        let request = try matcher("*", schema, "SORTBY \(field.suffix(1))").request
+        let fields = request.fields(of: try hash("B"), key: [], distance: nil, sizeMax: 99)
+        #expect(fields == words(shown).map(Reply.bulk))
+    }
+
     /// Each term is in 2 of 15 keys, which have 10 words on average. So its rarity is
     /// ⌊log₂(1 + 16/2)⌋ = 3, and ln(1 + 13.5/2.5) for `BM25STD`. The text has "dogs" twice, an
     /// inflection of "dog" three times, and "dog" itself once.

@@ -154,7 +154,7 @@ extension Matcher {
         }
     }
 
-    /// Redis orders the parts of a conjunction by how many keys they may match, with conjunctions first.
+    /// Redis orders the parts of a conjunction by how many keys they may match.
     private func estimate(of predicate: Predicate, _ statistics: TextStatistics) -> Double {
         guard spend(Self.stepWork) else { return 0 }
         return switch predicate.kind {

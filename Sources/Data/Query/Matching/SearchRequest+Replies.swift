@@ -55,7 +55,8 @@ extension SearchRequest {
             let text = showsAllMatches ? "[".utf8 + document.bytes + "]".utf8 : document.bytes
             return items + [.bulk("$"), .bulk(text)]
         }
-        for field in contents.fields where !outputs.contains(where: { $0.name == field.name }) {
+        let shown = stride(from: 0, to: items.count, by: 2).map { items[$0] }
+        for field in contents.fields where !shown.contains(.bulk(field.name)) {
             items += [.bulk(field.name), .bulk(field.value)]
         }
         return items

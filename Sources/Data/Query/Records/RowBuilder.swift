@@ -35,7 +35,7 @@ extension IndexSchema {
 
 /// One field of a row that is being made.
 private struct FieldValue {
-    /// The shard's loop would take too long to split a larger value. A query that is about one reads
+    /// The shard's loop would take too long to split a larger value. A query about one reads
     /// the key, and in the first format it leaves the key out.
     private static let sizeMax = 1 << 20
     /// A field with more gets no postings, and is a candidate of every query that it drives.
@@ -132,8 +132,14 @@ private struct FieldValue {
     /// Adds what a path has matched. An array stands for its elements, and null for nothing.
     private mutating func add(_ matches: [Range<Int>], of document: JSONText) -> Bool {
         guard admit(size: matches.reduce(0) { $0 + $1.count }) else { return false }
-        if let format = field.vectorFormat {
-            let count = document.forEachVector(in: matches, format) { _ in }
+        if let vector = field.vectorFormat {
+            let isList = matches.contains {
+                document.kind(of: $0) == .array && document.kind(of: $0.inner) == .array
+            }
+            guard !isList || format == .first || field.path?.isDefinite == false else {
+                return false
+            }
+            let count = document.forEachVector(in: matches, vector) { _ in }
             if count != 0 { flags.insert(.present) }
             return count != nil
         }

@@ -40,7 +40,8 @@ public struct IndexField: Sendable {
 
     var isText: Bool { if case .text = kind { true } else { false } }
 
-    /// What one of its words counts in a score. Redis rounds the weight down, and gives a stem a fifth.
+    /// What one of its words counts in a score. Redis rounds the weight down, and gives a stem a
+    /// fifth of it.
     func frequency(isInflection: Bool) -> Double {
         guard case .text(let weight) = kind else { return 1 }
         return min(max((isInflection ? weight / 5 : weight).rounded(.down), 1), Double(UInt32.max))
@@ -147,7 +148,7 @@ extension JSONPath {
         do {
             try self.init(parsing: argument)
         } catch {
-            throw QueryError("invalid JSON path '\(argument.shown)': \(error)")
+            throw QueryError("Invalid JSONPath '\(argument.shown)': \(error)")
         }
     }
 }

@@ -9,9 +9,13 @@ public struct IndexSchema: Sendable {
     /// The rules by which its records are made.
     enum Format: Comparable {
         case first
-        /// From feature level 6 on. Control characters end no word, an empty text has a term, and a
-        /// large text or tag does not leave its key out. Of several values in a document, none may be
-        /// an array or a Boolean, and documents sort by case.
+        /// From feature level 6 on, and closer to Redis:
+        ///
+        /// - Control characters end no word, and an empty text has a term.
+        /// - A large text or tag does not leave its key out.
+        /// - None of a field's several values in a document may be an array or a Boolean, and
+        ///   several vectors need a path that can have several matches.
+        /// - Documents sort with their case.
         case second
     }
 
@@ -85,7 +89,8 @@ public struct IndexSchema: Sendable {
             let words = try reader.list().map { Tokenizer.lowercased($0[...]) }
             (stopWords, tokenizer) = (words, Tokenizer(stopWords: words))
         case "nooffsets", "nohl", "nofields", "nofreqs", "maxtextfields":
-            options.append(reader.name)
+            let names = reader.name == "NOOFFSETS" ? [reader.name, "NOHL"] : [reader.name]
+            options += names.filter { !options.contains($0) }
         // Whether a key was written before the index is nothing that replicas could agree on.
         case "skipinitialscan": sixthLevelFeature = reader.name
         case Keyword(Self.formatOption): (format, sixthLevelFeature) = (.second, reader.name)

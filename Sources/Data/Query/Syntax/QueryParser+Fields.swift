@@ -10,6 +10,7 @@ extension QueryParser {
     /// Nil if the index has no such field.
     mutating func readField() throws(QueryError) -> Int? {
         guard token.kind == .field else { throw failure("expected a field") }
+        fieldCount += 1
         return schema.index(ofField: take().text.unescaped)
     }
 
@@ -44,14 +45,15 @@ extension QueryParser {
         let fields = fields(field, ofType: "TAG")
         let keepsCase = fields.contains { schema.fields[$0].has(.caseSensitive) }
         var (tags, list) = ([[UInt8]](), Predicate(.any))
+        var isClosed = false
         repeat {
-            if token.isPattern, peek(1).isSymbol("|") || peek(1).isSymbol("}") {
+            if token.isPattern, isClosed || peek(1).isSymbol("|") || peek(1).isSymbol("}") {
                 list.parts.append(try readPattern(in: fields, keepsCase: keepsCase))
             } else {
-                let tag = try readTag()
+                let tag = try readTag(isAfterBrace: isClosed)
                 tags.append(keepsCase ? tag : Tokenizer.lowercased(tag[...]))
             }
-        } while try skipTagSeparator()
+        } while try skipTagSeparator(&isClosed)
         if fields.contains(where: { schema.fields[$0].has(.indexEmpty) }) {
             acceptsEmptyTags = true
         }
@@ -67,24 +69,26 @@ extension QueryParser {
     }
 
     /// In dialect 1 a list goes on after its brace: `@t:{a} | b` has two tags.
-    private mutating func skipTagSeparator() throws(QueryError) -> Bool {
+    private mutating func skipTagSeparator(_ isClosed: inout Bool) throws(QueryError) -> Bool {
         if skip("|") { return true }
         guard options.dialect == 1 else {
             try require("}")
             return false
         }
-        while skip("}") {}
+        while skip("}") { isClosed = true }
         return [.word, .number].contains(peek(1).kind) && skip("|")
     }
 
     /// Redis joins several words with spaces, in lower case, and from the third on without the stop
     /// words. It refuses other tokens among them, and such a tag is taken as it is written.
-    private mutating func readTag() throws(QueryError) -> [UInt8] {
+    private mutating func readTag(isAfterBrace: Bool) throws(QueryError) -> [UInt8] {
         func isWord(_ token: Token) -> Bool {
             [.word, .number, .quoted, .parameter].contains(token.kind) && !token.isPattern
         }
         var count = 0
-        while peek(count).kind != .end, !["|", "}", "{"].contains(where: peek(count).isSymbol) {
+        while peek(count).kind != .end, !["|", "}", "{"].contains(where: peek(count).isSymbol),
+            !isAfterBrace || isWord(peek(count)) && peek(count).kind != .quoted
+        {
             count += 1
         }
         guard count > 0 else { throw failure("expected a tag") }
@@ -222,7 +226,8 @@ extension QueryParser {
         let radius = try readNumber()
         guard radius >= 0 else {
             throw QueryError(
-                "Error parsing vector similarity query: negative radius (\(radius)) given in a range query"
+                "Error parsing vector similarity query: negative radius (\(radius)) "
+                    + "given in a range query"
             )
         }
         try readVector(of: field)

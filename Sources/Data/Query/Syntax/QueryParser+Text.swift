@@ -106,7 +106,7 @@ extension QueryParser {
             default: parts.append(.byte(byte))
             }
         }
-        // A pattern that only ends with a wildcard takes time by its size, and others by its square.
+        // A prefix takes time by its size, and other patterns by its square.
         guard parts.count <= Self.patternSizeMax || !parts.dropLast().contains(.anyBytes) else {
             throw failure("a pattern has at most \(Self.patternSizeMax) bytes")
         }

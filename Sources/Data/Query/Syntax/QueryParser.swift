@@ -1,8 +1,8 @@
 internal import MartletKernels
 internal import MartletRESP
 
-/// Parses RediSearch's query language: its operators, groups and attributes. The extensions have the
-/// clauses of text and of the other field types.
+/// Parses RediSearch's query language: its operators, groups and attributes. The extensions have
+/// the clauses of text and of the other field types.
 ///
 /// A part that has only stop words is nil, and is left out of what contains it. A clause about a
 /// field that is missing, or has another type, matches nothing. Some queries that Redis refuses are
@@ -40,6 +40,8 @@ struct QueryParser {
     var scope: [Int]?
     /// After one field with `INDEXEMPTY`, Redis takes an empty tag for any field.
     var acceptsEmptyTags = false
+    /// The clauses so far that name a field.
+    var fieldCount = 0
     lazy var stemmer = Stemmer()
     private var depth = 0
     private var substitutedSize = 0
@@ -116,14 +118,20 @@ struct QueryParser {
     mutating func readExpression(after rule: Binding? = nil) throws(QueryError) -> Predicate? {
         depth += 1
         defer { depth -= 1 }
-        guard depth <= Self.depthMax else { throw failure("it is nested too deeply") }
+        guard depth <= Self.depthMax else {
+            throw failure("Parser stack overflow. It is nested too deeply")
+        }
         let floor = rule?.strength(inDialect: options.dialect) ?? 0
-        var left = try readOperand()
+        let earlierFieldCount = fieldCount
+        var (left, isUnion) = (try readOperand(), false)
         while let next = binding, next.strength(inDialect: options.dialect) > floor {
             if next == .attributes {
                 try readAttributes(of: &left)
             } else if skip("|") {
-                join(&left, try readExpression(after: .alternative), as: .any)
+                // After dialect 1, `a|b @f` is `a|(b @f)`, but `a|b|c @f` is `(a|b|c) @f`.
+                let isText = isUnion && options.dialect > 1 && fieldCount == earlierFieldCount
+                join(&left, try readExpression(after: isText ? .field : .alternative), as: .any)
+                isUnion = true
             } else {
                 join(&left, try readExpression(after: .conjunction), as: .all)
             }

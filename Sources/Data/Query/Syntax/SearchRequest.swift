@@ -106,7 +106,7 @@ public struct SearchRequest: Sendable {
                 || order == .key && predicate.requiredRangeCount == earlierRanges.count + 1
         else {
             throw .unsupported(
-                "more than one vector clause, other than ranges that all must match in FT.AGGREGATE,"
+                "more than one vector clause, except required ranges in FT.AGGREGATE,"
             )
         }
         showsAllMatches = pending.options.dialect > 2
@@ -250,11 +250,14 @@ public struct SearchRequest: Sendable {
             if let name = vector?.distanceName {
                 outputs.append(Output(name: name, source: .distance))
             }
-            guard case .field(let index) = order, case let field = schema.fields[index],
-                field.path != nil || field.name != field.identifier
-            else { return }
-            let isLowercased = field.path == nil && !field.hasNumbers && field.sortsInLowerCase
-            let source = isLowercased ? .lowercased(field.identifier) : source(of: field)
+            guard case .field(let index) = order else { return }
+            let field = schema.fields[index]
+            var source = source(of: field)
+            if field.path == nil, field.name == field.identifier {
+                source = .field(field.name, isNumeric: false)
+            } else if field.path == nil, !field.hasNumbers, field.sortsInLowerCase {
+                source = .lowercased(field.identifier)
+            }
             return outputs.append(Output(name: field.name, source: source))
         }
         showsAll = false
