@@ -222,9 +222,9 @@ TABLES = {
               "{count ExpressionParser.depthMax} levels"),
         Limit("A row of an aggregation", "{count Columns.countMax} properties",
               "It may belong to {count Grouping.combinationsMax} groups."),
-        Limit("Open cursors of aggregations on a node", "{count Cursors.countMax}",
-              "They may hold {size Cursors.sizeMax} of rows. A cursor is closed after "
-              "{seconds AggregateRequest.idleMsMax} without use."),
+        Limit("Open cursors of aggregations on a node", "{count Cursors.countMax} for each index",
+              "Those of all indexes may hold {size Cursors.sizeMax} together. A cursor is closed "
+              "after {seconds AggregateRequest.idleMsMax} without use."),
     ],
     "limits-cluster": [
         Limit("Members", "{count Topology.membersMax}"),
