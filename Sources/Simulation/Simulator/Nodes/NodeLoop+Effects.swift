@@ -120,7 +120,10 @@ extension NodeLoop {
             let delayNs = cluster.random.durationNs(
                 upToMs: cluster.profile.loadMs * cluster[index].diskSlowness)
             cluster.plan(.scanned(place, token, outcome), inNs: delayNs)
-        case .bulk(let work, _): later { $0.carryOut(work) }
+        case .bulk(let work, _):
+            // As in the server, the loop gives the file up, so the next append begins another.
+            if case .discard(let stream) = work { state.streamFiles[stream] = nil }
+            later { $0.carryOut(work) }
         case .keyChanged(let change, _):
             cluster.changes.append(change)
             sessions.desk.feed.take(change)
@@ -203,7 +206,7 @@ extension NodeLoop {
                 let result = loop.ingest(kept) ? success : failure
                 loop.later { $0.apply(.bulkDone(result)) }
             }
-        case .discard(let stream): state.streamFiles[stream] = nil
+        case .discard: break
         }
         later { $0.apply(.bulkDone(result)) }
     }
