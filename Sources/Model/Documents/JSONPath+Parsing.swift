@@ -290,7 +290,7 @@ extension PathFilter.Operand {
             step.others.allSatisfy { other in
                 switch (step.first, other) {
                 case (.name, .name), (.index, .index): true
-                default: false
+                case (.name, _), (.index, _), (.wildcard, _), (.slice, _), (.filter, _): false
                 }
             }
         }

@@ -145,7 +145,8 @@ public struct Aggregation: Sendable {
     /// Removes up to `count` of the rows that are ready.
     ///
     /// The reply's total is Redis': what was read since the last reply, up to its last row in RESP3
-    /// and up to its first in RESP2. That is everything only after `SORTBY`, `GROUPBY` or `LIMIT 0 0`.
+    /// and up to its first in RESP2. That is everything only after `SORTBY`, `GROUPBY` or
+    /// `LIMIT 0 0`.
     public mutating func takeReply(count: Int, in version: RESPVersion) -> Reply {
         let rows = output.prefix(count)
         output = output.dropFirst(rows.count)

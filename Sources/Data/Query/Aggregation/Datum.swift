@@ -43,7 +43,7 @@ enum Datum: Sendable, Hashable {
         switch plain {
         case .number(let number): number
         case .text(let bytes): bytes.isEmpty ? 0 : Double(text: bytes)
-        default: nil
+        case .null, .list, .matches: nil
         }
     }
 
@@ -54,7 +54,7 @@ enum Datum: Sendable, Hashable {
         case .number(let number) where number.isNaN: Array("nan".utf8)
         case .number(let number):
             Int64(exactly: number).map { Array("\($0)".utf8) } ?? generalFormat(number, digits: 12)
-        default: nil
+        case .null, .list, .matches: nil
         }
     }
 
@@ -63,7 +63,7 @@ enum Datum: Sendable, Hashable {
         case .number(let number): number != 0
         case .text(let bytes): !bytes.isEmpty
         case .list(let items): !items.isEmpty
-        default: false
+        case .null, .matches: false
         }
     }
 
@@ -75,7 +75,7 @@ enum Datum: Sendable, Hashable {
         switch plain {
         case .number(let number) where number.isNaN: .text(Array("nan".utf8))
         case .list(let items): .list(items.map(\.key))
-        default: plain
+        case .null, .number, .text, .matches: plain
         }
     }
 
@@ -83,7 +83,7 @@ enum Datum: Sendable, Hashable {
         switch self {
         case .list(let items): .array(items.map(\.reply))
         case .matches(_, let text): .bulk(text)
-        default: text.map(Reply.bulk) ?? .null
+        case .null, .number, .text: text.map(Reply.bulk) ?? .null
         }
     }
 
@@ -101,7 +101,7 @@ enum Datum: Sendable, Hashable {
         case (.number, _), (_, .number):
             guard let left = number, let right = other.number else { return nil }
             return left < right ? -1 : left > right ? 1 : 0
-        default: return compareAsText(other)
+        case (.text, _), (.list, _), (.matches, _): return compareAsText(other)
         }
     }
 

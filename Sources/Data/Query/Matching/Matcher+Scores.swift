@@ -150,7 +150,7 @@ extension Matcher {
         case .term(let term, _): statistics.keyCount(of: term) == 0
         case .leaf, .any:
             !predicate.parts.isEmpty && predicate.parts.allSatisfy { isAbsent($0, statistics) }
-        default: false
+        case .everything, .hasField, .isNear, .all, .not, .phrase, .optional: false
         }
     }
 
@@ -162,7 +162,7 @@ extension Matcher {
         case .all, .phrase: 0
         case .leaf where !predicate.parts.isEmpty, .any:
             predicate.parts.reduce(0) { $0 + estimate(of: $1, statistics) }
-        default: statistics.keyCount
+        case .everything, .nothing, .leaf, .hasField, .isNear, .not, .optional: statistics.keyCount
         }
     }
 

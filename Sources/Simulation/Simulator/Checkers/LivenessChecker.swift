@@ -8,8 +8,8 @@ final class LivenessChecker: Checker {
     private(set) var cases = 0
     /// Past the time that a request may take: for the disk to take the answer's store.
     private static let graceNs: UInt64 = 2_000_000_000
-    /// How long a command on a global key may be in line, behind rounds that each cross the WAN, and
-    /// how long a pop may wait to learn its outcome.
+    /// How long a command on a global key may be in line, behind rounds that each cross the WAN,
+    /// and how long a pop may wait to learn its outcome.
     private static let longWaitNs: UInt64 = 15_000_000_000
 
     func observe(_ observation: Observation, in scene: Scene) {
