@@ -35,6 +35,11 @@ class Case(unittest.TestCase):
     def sets(self, node, location="snapshots"):
         return json.loads(node.martletctl("--json", "backup", "--list", location))["sets"]
 
+    def last_flush(self, node):
+        """The first periodic snapshot can be later."""
+        names = [each["name"] for each in self.sets(node)]
+        return "snapshots@" + max(name for name in names if name.startswith("flush-"))
+
     def restore(self, node, *words):
         return json.loads(node.martletctl("--json", "restore", *words))
 
@@ -83,7 +88,7 @@ class Snapshots(Case):
         first.call("FLUSHALL")
         first.call("ACL", "DELUSER", "intern")
         third.kill()
-        output = second.martletctl("restore", "snapshots", "--all")
+        output = second.martletctl("restore", self.last_flush(second), "--all")
         for text in ["Restored 1 key from backup flush-", "index 'people'", "user 'intern'"]:
             self.assertIn(text, output)
         found = second.call("FT.SEARCH", "people", "@name:{ann}", "NOCONTENT")
@@ -94,7 +99,8 @@ class Snapshots(Case):
                 connection.call(*command)
             self.assertEqual(len(connection.call("EXEC")), 3)
         self.assertEqual(first.call("KEYS", "*"), [b"after"])
-        self.assertIn("Restored index", first.martletctl("restore", "snapshots", "--database", 0))
+        output = first.martletctl("restore", self.last_flush(first), "--database", 0)
+        self.assertIn("Restored index", output)
         self.assertEqual(first.call("HGET", "p:1", "name"), b"ann")
 
     def test_paged_strings_return(self):
@@ -103,7 +109,7 @@ class Snapshots(Case):
         node.call("SETBIT", "sparse", 2**32 - 1, 1)
         node.call("SETRANGE", "dense", 20_000_000, text)
         node.call("FLUSHALL")
-        self.assertEqual(self.restore(node, "snapshots", "--all")["keys_restored"], 2)
+        self.assertEqual(self.restore(node, self.last_flush(node), "--all")["keys_restored"], 2)
         self.assertEqual(node.call("BITPOS", "sparse", 1), 2**32 - 1)
         self.assertEqual(node.call("GETRANGE", "dense", 19_999_999, -1), b"\0" + text)
         self.assertLess(node.call("MEMORY", "USAGE", "sparse"), 2000)
