@@ -42,7 +42,7 @@ struct KeyOperation: Sendable {
 
     let kind: Operation.Kind
     let payloadSize: Int
-    let workload: WorkEstimate
+    var workload: WorkEstimate
     var traits: Traits
     let evaluate: Evaluator
     var engineOperation: EngineOperation?
@@ -111,6 +111,11 @@ struct WorkEstimate: Sendable {
     static func readsElements(_ count: Int) -> WorkEstimate {
         WorkEstimate(perValueByte: count, sizes: 0...(64 << 10) / max(1, count) + 1)
     }
+
+    /// Evaluates a path that can read a document many times. This is an eighth of the most that
+    /// `PathEvaluator` allows, since most such paths read it only a few times.
+    static let searchesDocument = WorkEstimate(
+        fixed: 64 << 10, perValueByte: 64, sizes: 0...(1 << 30))
 
     static func stores(_ size: Int) -> WorkEstimate {
         WorkEstimate(fixed: Operation.storingCost * size)

@@ -45,6 +45,14 @@ extension CommandFailure {
     }
 }
 
+extension Reply {
+    /// Whether it is an error in place of a reply that was too large.
+    public var isTooLarge: Bool {
+        guard case .error(let text) = self else { return false }
+        return self == TransactionStep.repliesTooLarge || text.hasPrefix("ERR reply exceeds")
+    }
+}
+
 extension Operation {
     /// What a plan gets instead of `reply` if there is no memory to keep that; nil if the plan
     /// needs it to finish a write.

@@ -97,6 +97,22 @@ import Testing
         #expect(try test.replies(connection).last == .array(expected))
     }
 
+    @Test func `paths that search a small document count as much work`() throws {
+        var replica = try Replica()
+        replica.openLinks()
+        replica.request("j", Operation("JSON.SET", "$", #"["a"]"#), client: 9, timeoutMs: 1000)
+        replica.load()
+        replica.commit()
+        replica.pass(ms: 1)
+        for (client, path) in [(UInt64(1), "$[0]"), (2, "$[?(@ =~ 'a')]")] {
+            for _ in 0..<400 {
+                replica.request("j", Operation("JSON.GET", path), client: client, timeoutMs: 1000)
+            }
+        }
+        #expect(answers(replica, to: 1) == 400)
+        #expect(1...256 ~= answers(replica, to: 2))
+    }
+
     /// Others are answered before them: the shard ticks when it has done everything else.
     @Test func `where there is much of it the largest come last`() throws {
         var bounds = HeavyWorkBounds()

@@ -44,6 +44,22 @@ import Testing
         for key in keys { #expect(try ask([["EXISTS", key]], cluster) == .integer(1)) }
     }
 
+    @Test func `a shard sends a block no more replies than its client can get`() throws {
+        let cluster = try makeCluster(nodes: 1) { $0.plainStringSizeMax = nil }
+        let keys = (0..<6).map { "{k}\($0)" }
+        try #require(try !grow(keys, to: 15_000_000, cluster).isError)
+        let reads = (keys + keys).map { ["GET", $0] }
+        let process = try #require(cluster[1].process)
+        var readCount: UInt64 { process.shards.reduce(0) { $0 + $1.plane.counters.reads } }
+        let before = readCount
+        let reply = try ask([["MULTI"], ["SET", "{k}", "v"]] + reads + [["EXEC"]], cluster)
+        let items = if case .array(let items) = reply { items } else { [Reply]() }
+        #expect(items.map(\.isTooLarge) == (0..<13).map { $0 > 3 })
+        // The keys whose replies were dropped are not read again.
+        #expect(readCount - before == 9)
+        #expect(try ask([["GET", "{k}"]], cluster) == .bulk("v"))
+    }
+
     @Test func `short commands cannot rewrite strings without bound`() throws {
         let cluster = try makeCluster(nodes: 1)
         let keys = (0..<6).map { "k\($0)" }

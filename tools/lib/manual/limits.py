@@ -220,6 +220,8 @@ TABLES = {
               "A larger `client-output-limit` raises it."),
         Limit("Nesting in an expression of an aggregation",
               "{count ExpressionParser.depthMax} levels"),
+        Limit("The work of an aggregation's expressions", "grows with the rows",
+              "Expressions that process a large value many times over are rejected."),
         Limit("A row of an aggregation", "{count Columns.countMax} properties",
               "It may belong to {count Grouping.combinationsMax} groups."),
         Limit("Open cursors of aggregations on a node", "{count Cursors.countMax} for each index",

@@ -54,7 +54,7 @@ enum DocumentSpecs {
             "martlet.json", arity: -5, group: .json, since: "0.4.0", flags: [.write, .denyoom],
             categories: [.write], keys: [KeySpec(at: 1, [.readWrite, .update])],
             summary: "Check or set several values of a document", isInternal: true,
-            run: .key(DocumentWrites.setMany)),
+            run: run(DocumentWrites.setMany, pathsFrom: 3, every: 2)),
     ]
 
     private static let complexity =
@@ -67,7 +67,7 @@ enum DocumentSpecs {
         CommandSpec(
             "json." + name, arity: arity, group: .json, since: "1.0.0", flags: [.readonly],
             categories: [.read, .json, .slow], keys: [KeySpec(at: key, [.readOnly, .access])],
-            complexity: complexity, summary: summary, run: .key(parser))
+            complexity: complexity, summary: summary, run: run(parser, pathsFrom: 2, every: 1))
     }
 
     private static func write(
@@ -78,7 +78,29 @@ enum DocumentSpecs {
             "json." + name, arity: arity, group: .json, since: "1.0.0",
             flags: access.contains(.delete) ? [.write] : [.write, .denyoom],
             categories: [.write, .json, .slow], keys: [KeySpec(at: 1, access.union(.readWrite))],
-            complexity: complexity, summary: summary, run: .key(parser))
+            complexity: complexity, summary: summary, run: run(parser, pathsFrom: 2, every: .max))
+    }
+
+    /// Filters, recursion and unions make a command heavy, however small its reply is.
+    private static func run(
+        _ parser: @escaping CommandImplementation.KeyParser, pathsFrom first: Int, every step: Int
+    ) -> CommandImplementation {
+        .key { arguments throws(CommandFailure) in
+            var operation = try parser(arguments)
+            let count = arguments.argumentCount
+            let paths = stride(from: first, to: count, by: min(step, count))
+            if paths.contains(where: { maySearch(arguments.argument($0)) }) {
+                operation.workload = .searchesDocument
+                operation.traits.insert(.searchesCollection)
+            }
+            return operation
+        }
+    }
+
+    private static func maySearch(_ path: [UInt8]) -> Bool {
+        let dot = UInt8(ascii: ".")
+        return path.contains { $0 == UInt8(ascii: "?") || $0 == UInt8(ascii: ",") }
+            || zip(path, path.dropFirst()).contains { $0 == dot && $1 == dot }
     }
 
     private static let help = """

@@ -2,12 +2,13 @@ internal import MartletEssentials
 internal import MartletPlacement
 internal import MartletRESP
 
-/// Bounds the memory that a transaction takes on one shard by locking or rewriting long strings.
-/// Its driver counts only the bytes that its commands send.
+/// Bounds the memory that a transaction takes on one shard by locking, rewriting or reading long
+/// values. Its driver counts only the bytes that its commands send, and sees replies too late.
 struct BranchBudget: Sendable {
     private struct Account: Sendable {
         var rewrittenBytes = 0
         var heldBytes = 0
+        var repliedBytes = 0
         /// Looked up and never iterated.
         var heldKeys: Set<Position> = []
         var usedNs: UInt64 = 0
@@ -25,6 +26,16 @@ struct BranchBudget: Sendable {
 
     mutating func noteRewrite(_ bytes: Int, by id: TransactionID, nowNs: UInt64) {
         update(id, nowNs: nowNs) { $0.rewrittenBytes += bytes }
+    }
+
+    /// Returns whether the transaction's client can still get a reply of this size.
+    mutating func admitReply(_ bytes: Int, to id: TransactionID, limit: Int, nowNs: UInt64) -> Bool
+    {
+        update(id, nowNs: nowNs) { account in
+            guard account.repliedBytes + bytes <= limit else { return false }
+            account.repliedBytes += bytes
+            return true
+        }
     }
 
     /// Returns whether the transaction may lock one more value of this size.

@@ -40,7 +40,9 @@ extension ScriptExecution {
             if let session, session.tracking != nil, spec.flags.contains(.readonly) {
                 session.trackReads(of: arguments)
             }
-            let run = CommandRun(invocation, named: spec.name, in: database)
+            // The replies of a script's reads do not add up to one that could be too large.
+            let name = spec.flags.contains(.readonly) ? "eval" : spec.name
+            let run = CommandRun(invocation, named: name, in: database)
             return run.map(Effect.run) ?? .reply(Self.notAllowed)
         }
     }

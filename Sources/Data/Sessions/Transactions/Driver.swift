@@ -224,6 +224,10 @@ final class Driver {
                 case .success(let success): result = success
                 case .failure(let failure): return fail(failure)
                 }
+                // Another member's replies may have used up the room.
+                if group.members.count > 1, result.output.isTooLarge {
+                    return exceed(result.output)
+                }
                 let key = calls[index].key
                 if let space = result.space { balance?.note(space, of: key) }
                 if result.hasLaterClock, group.keys.values[key].isLockedLate { hasTwoClocks = true }

@@ -13,6 +13,8 @@ struct RegexProgram {
 
     /// The work for each byte of a pattern and each of its parts, in bytes read.
     private static let compilingCost = 32
+    /// Visiting a state takes as long as reading so many bytes of a document.
+    private static let visitingCost = 8
     /// They take 1.5 MB.
     private static let statesMax = 1 << 16
 
@@ -76,7 +78,7 @@ struct RegexProgram {
             while let index = pending.popLast() {
                 guard visits[index] < position else { continue }
                 visits[index] = position
-                try budget.spend(2)
+                try budget.spend(Self.visitingCost)
                 switch states[index] {
                 case .accept: return true
                 case .fork(let first, let second):

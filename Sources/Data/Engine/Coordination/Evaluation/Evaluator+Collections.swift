@@ -42,9 +42,13 @@ extension Evaluator {
         {
             context.hashesToSweep.append(request.key)
         }
-        var work =
-            request.operation.searchesCollection
-            ? min(entry.object.memorySize, context.settings.cacheBytesMax / 4) : 0
+        var work = 0
+        if request.operation.searchesCollection {
+            let size = min(entry.object.memorySize, context.settings.cacheBytesMax / 4)
+            let isDocument = entry.object.collectionType == .document
+            work =
+                isDocument ? request.operation.workload(onValueOf: entry.object.payloadSize) : size
+        }
         if request.operation.kind == .read, let string = entry.object.pagedString {
             work += request.operation.workload(
                 onValueOf: min(string.count, SparseString.denseSizeMax))

@@ -16,13 +16,11 @@ extension Branch {
     ) -> Reply {
         invariant(!isPrepared, "a prepared branch cannot change")
         if let refusal = refusalBySize(context) { return refusal }
-        // A block's commands arrive in batches, so the driver's check of the limit comes too late.
-        let isInBlock = command == "exec"
-        if isInBlock, repliedBytes > TransactionStep.repliesBytesMax,
-            request.operation.kind == .read,
-            request.operation.workload(onValueOf: 1) > 0
+        if hasDroppedReply, request.operation.kind == .read,
+            request.operation.workload(onValueOf: 1) > 0,
+            let limit = Self.replyLimit(of: command, context)
         {
-            return runResult(TransactionStep.repliesTooLarge).reply
+            return runResult(limit.error).reply
         }
         let now = context.now
         context.now = Now(monotonicNs: now.monotonicNs, wallMs: nowMs)
@@ -73,16 +71,30 @@ extension Branch {
             }
         }
         guard !staged.isCorrupt else { return CoordinationError.unreadable }
-        if isInBlock, case let size = result.memorySize, size >= Self.countedReplySizeMin {
-            repliedBytes += size
-            if repliedBytes > TransactionStep.repliesBytesMax {
-                result = TransactionStep.repliesTooLarge
-            }
+        if case let size = result.memorySize, size >= Self.countedReplySizeMin,
+            let limit = Self.replyLimit(of: command, context),
+            !context.branchBudget.admitReply(
+                size, to: id, limit: limit.bytes, nowNs: now.monotonicNs)
+        {
+            (result, hasDroppedReply) = (limit.error, true)
         }
         let space =
             usesReserve
             ? StepResult.Run.Space(growth: growth, needsReserve: needsReserve) : nil
         return runResult(result, space: space).reply
+    }
+
+    /// Of the commands that give their client all that they read. Their steps arrive in batches, so
+    /// the driver's own check would come after gigabytes have been sent to it.
+    private static func replyLimit(of command: String, _ context: borrowing ShardContext)
+        -> (bytes: Int, error: Reply)?
+    {
+        if command == "exec" {
+            return (TransactionStep.repliesBytesMax, TransactionStep.repliesTooLarge)
+        }
+        guard command == "mget", context.routing.usesBallots else { return nil }
+        let sizeMax = context.settings.replySizeMax
+        return (sizeMax, ReplyBudget.error(sizeMax: sizeMax, .notDone))
     }
 
     /// Makes a `ForwardedTransaction`'s result a part of the key's next version, unless a retry has

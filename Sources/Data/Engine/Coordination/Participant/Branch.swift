@@ -39,8 +39,8 @@ struct Branch: InFlight {
     var needs = WriteNeeds(.deletion, isPartial: true)
     /// The keyspace notifications of its writes, for its commit.
     var events: [KeyEvent] = []
-    /// What the replies to the commands of a `MULTI` block have taken.
-    var repliedBytes = 0
+    /// Whether one of its replies was more than the client can get.
+    var hasDroppedReply = false
     /// The bytes that its writes have sent, or that `BranchBudget` has counted.
     var chargedBytes = 0
 
