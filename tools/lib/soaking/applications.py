@@ -152,10 +152,12 @@ class Sidekiq:
 
 
 class Celery:
-    """A worker and a producer with default settings."""
+    """A worker and a producer."""
 
     def __init__(self, node: Node, folder: Path, stack: contextlib.ExitStack) -> None:
-        self.application = Application("celery", node.address, folder, stack)
+        # With these features, Debian 12's Celery takes no jobs after it reconnects, also to Redis.
+        options = ["--without-mingle", "--without-gossip", "--without-heartbeat"]
+        self.application = Application("celery", node.address, folder, stack, (), options)
         self.application.worker.expect("Celery's first job", self.application.has_run_job)
         self.application.enter("busy")
 

@@ -55,7 +55,7 @@ class Application:
 
     def __init__(
         self, name: str, address: str, folder: Path, stack: contextlib.ExitStack,
-        sentinels: Sequence[str] = (),
+        sentinels: Sequence[str] = (), worker_options: Sequence[str] = (),
     ) -> None:  # fmt: skip
         library = LIBRARIES[name]
         self._folder = folder / name
@@ -69,7 +69,9 @@ class Application:
         }  # fmt: skip
         self.worker, self.producer = (
             stack.enter_context(Process(line, self._folder / log, variables))
-            for line, log in [(library.worker, "worker.log"), (library.producer, "producer.log")])
+            for line, log in [
+                ([*library.worker, *worker_options], "worker.log"),
+                (library.producer, "producer.log")])
 
     def enter(self, phase: str) -> None:
         """Makes the producer enqueue one job, or a stream of them if the phase is `busy`."""
