@@ -29,6 +29,12 @@ struct TransactionCall: MultiKeyCommand {
         guard isOptimistic else { return replies.first.map { .finished($0) } ?? .later }
         let transaction = transaction()
         work = nil
+        // Under locks it would only read as much again, and then fail in the same way.
+        if transaction.body is CommandRun, replies.contains(TransactionStep.busy),
+            let error = replies.first(where: \.isTooLarge)
+        {
+            return .finished(error)
+        }
         // In a block, the failure of one read must not pass for that command's own error.
         guard
             !replies.contains(where: {
