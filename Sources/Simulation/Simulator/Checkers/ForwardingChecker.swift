@@ -44,6 +44,8 @@ final class ForwardingChecker: Checker {
                 scene.excuse(self, .repeatedAfterFlush)
                 continue
             }
+            // The receipt that keeps a retry from running is lost with the write's copies.
+            if scene.excuses(self, .copiesLost, if: scene.hasLostQuorum(of: operation)) { continue }
             let nodes = "nodes \(earlier.actor.node) and \(later.actor.node)"
             scene.fail(self, "\(operation.text) was coordinated by \(nodes)")
         }
