@@ -2,6 +2,7 @@ internal import MartletCausality
 internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
+internal import MartletObjects
 internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRESP
@@ -26,7 +27,7 @@ extension Coordination {
             for command in late { giveUp(command, &context) }
             if !late.isEmpty { notices.post(.wake(.doubt), &context) }
             if doubts[number]?.members.isEmpty == true {
-                end(doubts.remove(number), isDecided: false, &store, &context)
+                end(doubts.remove(number), verdict: .unknown, &store, &context)
             } else if isExpected, var request = doubts.ask(number, context) {
                 request.ticket = request.ticket.map {
                     forwarding.tickets.releasing($0, of: doubt.key)
@@ -66,7 +67,7 @@ extension Coordination {
         {
             proposer.reports.append(.lost(doubt.key, dot))
         }
-        end(doubt, isDecided: verdict != .unknown, &store, &context)
+        end(doubt, verdict: verdict, &store, &context)
     }
 
     /// A flush has removed what would tell.
@@ -76,7 +77,7 @@ extension Coordination {
                 replies.respond(
                     to: member.command.request.origin, CoordinationError.abandoned, &context)
             }
-            end(doubt, isDecided: false, &store, &context)
+            end(doubt, verdict: .unknown, &store, &context)
         }
     }
 
@@ -93,14 +94,22 @@ extension Coordination {
     }
 
     private mutating func end(
-        _ doubt: Doubt, isDecided: Bool, _ store: inout ReplicaStore, _ context: inout ShardContext
+        _ doubt: Doubt, verdict: Doubt.Verdict, _ store: inout ReplicaStore,
+        _ context: inout ShardContext
     ) {
         switch doubt.subject {
         case .forward(let ticket, _): forwarding.tickets.close(ticket, of: doubt.key)
-        case .proposal(let dot) where isDecided: store.dots.noteDecided(dot, of: doubt.key)
-        case .proposal:
-            context.counters.proposalsAbandoned += 1
-            store.dots.retireUndecided(of: doubt.key)
+        case .proposal(let dot):
+            if verdict == .unknown { context.counters.proposalsAbandoned += 1 }
+            // A peer that has run the settlement may reply before this replica has the write.
+            let isMerged = store.peek(doubt.key).map { handle in
+                store.withObject(handle) { $0.context.contains(dot) }
+            }
+            if verdict == .lost || verdict == .chosen && isMerged == true {
+                store.dots.noteDecided(dot, of: doubt.key)
+            } else {
+                store.dots.retireUndecided(of: doubt.key)
+            }
         }
         notices.post(.wake(.doubt), &context)
     }

@@ -110,7 +110,7 @@ struct DotSource: Sendable {
         undecided.insert(dot, for: key)
     }
 
-    /// The proposal is merged here or elsewhere, or never will be.
+    /// The proposal is merged here, or never will be anywhere.
     mutating func noteDecided(_ dot: Dot, of key: ObjectKey) {
         if let index = undecided.index(of: key), undecided.values[index] == dot {
             _ = undecided.remove(at: index)
