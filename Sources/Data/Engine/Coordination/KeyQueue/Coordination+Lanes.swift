@@ -43,7 +43,7 @@ extension Coordination {
         }
     }
 
-    /// An intent could not be adopted, and trying again at once would spin.
+    /// An intent or an expiry could not be stored, and trying again at once would spin.
     mutating func delayLanes(of key: ObjectKey, _ context: inout ShardContext) {
         guard let queue = queues.queue(of: key) else { return }
         queues.updateLocks(ofHeadsIn: queue) { $0.wasOutvoted = true }

@@ -23,7 +23,8 @@ struct Proposer: Sendable {
         var repeated: [PendingCommand] = []
         var line: Line?
         var doubt: Doubt?
-        /// Whether an adoption has failed, so that trying again at once would spin.
+        /// Whether a write that the commands need first has failed, such as an adoption or the
+        /// record of an expiry. Trying again at once would spin.
         let delaysQueue: Bool
     }
 
@@ -347,10 +348,12 @@ struct Proposer: Sendable {
         store.endStaging(proposal.staged, mayBeMerged: mayBeMerged)
         store.unpin(proposal.handle)
         let round = proposal.round
+        let isSettlement =
+            if case .recovery(0) = proposal.first.request.origin { true } else { false }
         return Ending(
             key: proposal.key, round: round,
             locked: round.places.subtracting(round.votes.accepted).union(round.replicas.ownPlace),
-            delaysQueue: proposal.staged.isAdopted && !isChosen)
+            delaysQueue: isSettlement && !isChosen)
     }
 
     // MARK: Silence
