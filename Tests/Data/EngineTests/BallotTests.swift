@@ -372,6 +372,48 @@ private enum CounterExamples {
         #expect(try stage.test.plane(3).coordination.locks.keyLocks.isEmpty)
     }
 
+    /// With a wrong clock, a node forwards its settlement, and gets the reply before the notice.
+    @Test(arguments: 1...3)
+    func `a proposal that a peer has completed keeps its dots until it is merged`(node: Int) throws
+    {
+        let stage = try StagedCluster()
+        let others = stage.nodes.filter { $0 != node }
+        try stage.send("SET k 1", at: node)
+        let (client, _) = try stage.sendUntilProposed("INCR k", at: node)
+        stage.hold(from: others, to: [node])
+        stage.pass(from: [node], to: others)
+        for other in others { _ = stage.cluster.network.takeHeld(.init(from: other, to: node)) }
+        stage.cluster.post(.clockJudged(.ahead(100_000)), to: node, shard: 0)
+        stage.cut(node, from: others)
+        stage.heal(node, with: others)
+        stage.releaseAll()
+        #expect(try stage.reply(client) == "2")
+        stage.cluster.wait(ms: 1000)
+        #expect(stage.cluster.held(key, by: node) == stage.cluster.held(key, by: others[0]))
+        #expect(try stage.test.plane(node).counters.amnesias == 0)
+    }
+
+    @Test func `a read waits for a tick after the record of an expiry was refused`() throws {
+        let stage = try StagedCluster()
+        try stage.send("SET k v PX 50", at: 1)
+        for node in [2, 3] {
+            stage.cluster.post(.spaceChanged(isLow: true, isExhausted: true), to: node, shard: 0)
+        }
+        stage.cluster.wait(ms: 60)
+        let client = try stage.send("GET k", at: 1)
+        stage.cluster.wait(ms: 100)
+        #expect(1...20 ~= (try stage.test.plane(1).counters.proposalsRefused))
+        for node in [2, 3] { stage.cluster.post(.spaceChanged(isLow: false), to: node, shard: 0) }
+        #expect(try stage.test.replies(client) == [.null])
+    }
+
+    @Test(arguments: zip([0, 1, 2, 3], [0, 2, 2, 3]))
+    func `a proposal that must be synced is synced by a majority`(dw: Int, raised: Int) throws {
+        var routing = try StagedCluster().test.plane(1).context.routing
+        let wanted = Consistency(r: 2, w: 2, dw: dw, timeoutMs: 1000)
+        #expect(wanted.withMajorities(of: routing.replicas(of: key)).dw == raised)
+    }
+
     @Test func `a version adds at most 16 bytes to a record`() throws {
         let stage = try StagedCluster()
         try stage.send("SET k v", at: 1)

@@ -134,13 +134,14 @@ extension Request {
 }
 
 extension Consistency {
-    /// The same with at least a majority for r and w.
+    /// The same with at least a majority for r and w, and for dw unless that is 0: a majority that
+    /// has lost a proposal rules it out, whatever the others have synced.
     @inline(__always)
     func withMajorities(of replicas: ReplicaSet) -> Consistency {
         var result = among(replicas.primaries)
-        if 2 * min(result.r, result.w) <= max(replicas.primaries, replicas.otherPrimaries) {
-            result.raise([.r, .w], toMajorityOf: max(replicas.primaries, replicas.otherPrimaries))
-        }
+        let count = max(replicas.primaries, replicas.otherPrimaries)
+        if 2 * min(result.r, result.w) <= count { result.raise([.r, .w], toMajorityOf: count) }
+        if result.dw > 0 { result.raise([.dw], toMajorityOf: count) }
         return result
     }
 
