@@ -74,6 +74,29 @@ import Testing
         }
     }
 
+    /// Neither Merkle tree counts the key, so their roots are equal.
+    @Test func `a leader that lacks a write does not trust a replica whose copy is corrupt`() throws
+    {
+        let cluster = try makeCluster(nodes: 3)
+        let replicas = cluster.replicas(of: key)
+        let (first, second, third) = (replicas[0], replicas[1], replicas[2])
+        cluster.stop(second)
+        try call("SET k 1", at: first, cluster)
+        cluster.wait(ms: 2000)
+        cluster.stop(first)
+        cluster.stop(third)
+        cluster[third].disk.tamper(key) { $0?[4] ^= 1 }
+        cluster.start(third)
+        cluster.start(second)
+        for _ in 0..<10 {
+            let number = cluster.submit("GET k", at: second)
+            cluster.wait(ms: 1000)
+            #expect(cluster.clients[number].reply != .null)
+        }
+        cluster.start(first)
+        #expect(try call("GET k", at: second, cluster) == .bulk("1"))
+    }
+
     /// The write is committed by the leader and the leaver alone, and applied by neither.
     @Test(arguments: [InjectedBug?.none, .movesWithoutLog])
     func `a move waits until the new replicas have an unapplied write`(bug: InjectedBug?) throws {

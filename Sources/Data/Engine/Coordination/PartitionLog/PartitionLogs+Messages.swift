@@ -79,7 +79,10 @@ extension PartitionLogs {
         of partition: PartitionID, for node: NodeNumber, _ store: borrowing ReplicaStore,
         _ context: borrowing ShardContext
     ) -> UInt64? {
-        guard !context.routing.unverified.withholds(partition) else { return nil }
-        return store.trees[partition, context.routing.share(of: partition, with: node)]?.total.marks
+        let share = context.routing.share(of: partition, with: node)
+        guard !context.routing.unverified.withholds(partition),
+            !store.trees.isLossy(partition, share)
+        else { return nil }
+        return store.trees[partition, share]?.total.marks
     }
 }

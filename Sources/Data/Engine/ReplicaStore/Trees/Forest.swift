@@ -67,6 +67,13 @@ struct Forest: Sendable {
         return shared.indices.first { shared[$0].share == share }.flatMap { shared[$0][partition] }
     }
 
+    /// Whether the tree may leave out records that cannot be read, so that it can equal the tree of
+    /// a replica that has never had them.
+    func isLossy(_ partition: PartitionID, _ share: KeyShare?) -> Bool {
+        whole.lossy.contains(partition)
+            || shared.contains { $0.share == share && $0.lossy.contains(partition) }
+    }
+
     /// Whether the partition has keys that are not the share's; nil as long as that is not known.
     func hasKeys(in partition: PartitionID, outside share: KeyShare?) -> Bool? {
         guard let share else { return false }

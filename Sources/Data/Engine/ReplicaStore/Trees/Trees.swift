@@ -504,7 +504,7 @@ struct Trees: Sendable {
         let finer = recount?.finer
         if isOver, let finer { hasLost = finer.total != trees[partition.index].total }
         let isLossy = recount?.hasMetCorruption == true
-        if share == nil, isLossy || isOver, isLossy != lossy.contains(partition) {
+        if isLossy || isOver, isLossy != lossy.contains(partition) {
             lossy.formSymmetricDifference([partition])
             whole.append(partition)
             context.batches.noteStore()
