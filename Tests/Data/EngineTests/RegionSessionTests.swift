@@ -1,7 +1,9 @@
 import MartletEngine
 import MartletEssentials
 import MartletMembership
+import MartletObjects
 import MartletRESP
+import MartletRecords
 import Testing
 
 @testable import MartletSimulator
@@ -36,6 +38,28 @@ import Testing
             #expect(try test.replies(fast) == [.ok])
             #expect(test.cluster.timeNs - startNs < 80_000_000)
             try test.replies(slow)
+        }
+    }
+
+    /// The other region finds the field expired before the renewal comes as a hint.
+    @Test func `the removal of expired fields waits for another region's renewal`() throws {
+        let layout = RegionLayout(sizes: [3, 3], hasWitness: true, hasRegionKeys: false)
+        let test = try SessionCluster(nodes: layout.nodeCount) {
+            ($0.regions, $0.comparesTrees) = (layout, true)
+        }
+        try test.ask("HSET h kept 1; HSETEX h PX 1000 FIELDS 1 saved 1")
+        try test.ask("HSET other kept 1; HSETEX other PX 1000 FIELDS 1 timed 1")
+        test.cluster.wait(ms: 800)
+        let ways = (1...3).flatMap { from in (4...6).map { Network.Way(from: from, to: $0) } }
+        for way in ways { test.cluster.network.rules[way] = .lose }
+        #expect(try test.ask("HPERSIST h FIELDS 1 saved") == .array([.integer(1)]))
+        test.cluster.wait(ms: 20)
+        for way in ways { test.cluster.network.rules[way] = nil }
+        test.cluster.wait(ms: 15_000)
+        for node in [1, 4] {
+            #expect(try test.ask("HGET h saved", at: node) == .bulk("1"))
+            #expect(
+                test.cluster.held(ObjectKey(Array("other".utf8)), by: node)?.hasFieldTTLs == false)
         }
     }
 

@@ -67,16 +67,15 @@ extension DataPlane {
     /// A linearizable key's leader removes expired fields by itself.
     ///
     /// The removal would beat a renewal that it has not seen, and one that fallback nodes have
-    /// acknowledged may be on a single primary. So a sweep reads all primaries, and does not begin
-    /// while a region is cut off.
+    /// acknowledged may be on a single primary. So a sweep reads all primaries. `SweepChecks` has
+    /// asked those of other regions.
     mutating func sweep(_ key: ObjectKey) {
         let replicas = context.routing.replicas(of: key)
         guard replicas.isServedHere, !context.routing.access(to: key).isLogged,
             !coordination.isLeaving,
             replicas.nodes[..<replicas.primaries].allSatisfy({
                 $0 == context.routing.node || context.routing.canReach($0)
-            }),
-            context.routing.regionShortfall(of: replicas, .eachRegion) == nil
+            })
         else { return }
         submit(.sweep, on: key, as: .eviction(0), replicas)
     }

@@ -212,7 +212,7 @@ public struct DataPlane: Sendable {
         if context.bounds.isUsed { tickBounds() }
         if store.hasIndexes { store.advanceIndexes(&context) }
         if store.journals.isOn { store.journals.trim(&context) }
-        for key in exchange(&context.hashesToSweep, with: []) { sweep(key) }
+        for key in maintenance.takeHashesToSweep(&context) { sweep(key) }
         deliverNotices()
         store.hints.retryLoads(&context)
         maintenance.tick(coordination, &store, &context)

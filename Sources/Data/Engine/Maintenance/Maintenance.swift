@@ -23,6 +23,7 @@ struct Maintenance: Sendable {
     var cellFetches = CellFetches()
     var expiryEvents = ExpiryEvents()
     var expirySweeper = ExpirySweeper()
+    var sweepChecks = SweepChecks()
 
     /// When work that waits for the pacer may continue; .max if none does.
     @inline(__always) var wakeNs: UInt64 {
@@ -67,6 +68,7 @@ struct Maintenance: Sendable {
         case .cells: cellFetches.handle(event, &store, &context)
         case .expiry: expiryEvents.handle(event, &store, &context)
         case .sweep: expirySweeper.handle(event, &store, &context)
+        case .sweepCheck: sweepChecks.handle(event, &store, &context)
         case .droppedValue: droppedValues.handle(event, &store, &context)
         case nil:
             // The holder of hints awaits responses, and their receiver awaits loads.
@@ -250,6 +252,11 @@ struct Maintenance: Sendable {
         of copy: ExpiredCopy, _ inFlight: some InFlightRequests, _ store: inout ReplicaStore,
         _ context: inout ShardContext
     ) { expiryEvents.begin(copy, inFlight, &store, &context) }
+
+    /// The hashes whose expired fields may be removed now.
+    mutating func takeHashesToSweep(_ context: inout ShardContext) -> [ObjectKey] {
+        sweepChecks.clear(exchange(&context.hashesToSweep, with: []), &context)
+    }
 
     mutating func fetch(_ value: DroppedValue, _ context: inout ShardContext) {
         droppedValues.begin(value, &context)

@@ -42,7 +42,7 @@ struct ShardContext: Sendable {
     var readsBeforeExpiry = ExpiryTimers()
     var bounds = ShardBounds()
     /// Hashes whose expired fields the next tick removes.
-    var hashesToSweep: [ObjectKey] = []
+    var hashesToSweep: [ExpiredHash] = []
     static let hashesToSweepMax = 32
     /// See `CutState`.
     var preparedWrites: [NodeNumber: Int] = [:]

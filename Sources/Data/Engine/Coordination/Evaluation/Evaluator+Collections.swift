@@ -40,7 +40,7 @@ extension Evaluator {
             entry.object.expiredFieldCount(nowMs: context.ttlClockMs)
                 > context.settings.inlineCellsMax, context.hashesToSweep.isEmpty
         {
-            context.hashesToSweep.append(request.key)
+            context.hashesToSweep.append(ExpiredHash(request.key, entry.object))
         }
         var work = 0
         if request.operation.searchesCollection {

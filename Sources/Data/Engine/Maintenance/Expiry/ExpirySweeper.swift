@@ -178,7 +178,7 @@ struct ExpirySweeper: MaintenanceJob {
         if dueMs <= context.expiredMs, context.home(of: entry.key) == context.routing.node,
             context.hashesToSweep.count < ShardContext.hashesToSweepMax
         {
-            context.hashesToSweep.append(entry.key)
+            context.hashesToSweep.append(store.withObject(handle) { ExpiredHash(entry.key, $0) })
         }
         replace(entry, byMs: dueMs, &store, &context)
     }
