@@ -28,7 +28,7 @@ enum BackgroundRequestKind: UInt32, Sendable {
     case droppedValue = 0xFFFF_FFF5
     /// Loading a key that the expiry index names. It never leaves the node.
     case sweep = 0xFFFF_FFF4
-    /// Comparing a hash with other regions' copies. An earlier release serves it as a client's read.
+    /// Comparing a hash with other regions. An earlier release serves it as a client's read.
     case sweepCheck = 0xFFFF_FFF3
 
     /// Nil if `id` is not a background request's.
