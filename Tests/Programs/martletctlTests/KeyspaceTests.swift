@@ -73,6 +73,19 @@ import Testing
         #expect(bare.outcome.output == "Keyspace 'x': all values follow each node's settings\n")
     }
 
+    @Test func `set names what a nested keyspace does not inherit`() {
+        let result = run(
+            "set", "q:mail:", "r=1",
+            reply: """
+                {"keyspaces":[{"prefix":"q:","r":2,"w":"EACH","atomicity":"strict","scope":"global"},\
+                {"prefix":"q:mail:","r":1,"w":null,"atomicity":null}]}
+                """)
+        #expect(
+            result.outcome.output.hasSuffix(
+                "Note: it does not inherit the values of 'q:': "
+                    + "add w=EACH atomicity=strict scope=global to keep them.\n"))
+    }
+
     @Test func `unset says that it is done`() {
         let result = run("unset", "a/b", reply: Self.report)
         #expect(result.request.hasPrefix("DELETE /v1/keyspaces?prefix=a%2Fb HTTP/1.1\r\n"))

@@ -207,16 +207,18 @@ private enum KeyspaceText {
         }
     }
 
-    /// Warns if the keyspace takes keys out of a linearizable one.
+    /// Names the values of an enclosing keyspace that no longer apply to these keys.
     private static func nesting(of prefix: String, in report: JSON) -> String {
         let enclosing = (report["keyspaces"]?.elements ?? [])
             .filter { prefix.utf8.starts(with: ($0["prefix"]?.string ?? "").utf8) }
-        guard enclosing.count > 1, enclosing.last?["mode"]?.string == nil,
-            case let outer = enclosing[enclosing.count - 2], outer["mode"]?.string == "linearizable"
-        else { return "" }
+        guard let inner = enclosing.last, let outer = enclosing.dropLast().last else { return "" }
+        let dropped = names.filter { text(inner[$0]) == nil }.compactMap { name in
+            text(outer[name]).map { "\(name)=\($0)" }
+        }
+        guard !dropped.isEmpty else { return "" }
         let name = Table.printable(outer["prefix"]?.string ?? "")
-        return
-            "Note: it does not inherit the mode of '\(name)': add mode=linearizable to keep that.\n"
+        return "Note: it does not inherit the values of '\(name)': "
+            + "add \(dropped.joined(separator: " ")) to keep them.\n"
     }
 
     static func unset(
