@@ -372,6 +372,13 @@ class Mirror(Case):
         self.assertEqual(call(client_of(self.node), "HGET", "hash", 2399), b"v")
         self.assertEqual(client_of(server).hget("hash", "lasting"), b"v")
 
+    def test_a_document_needs_the_module(self) -> None:
+        self.node.martletctl("keyspace", "set", "", "changes=1h")
+        client_of(self.node).execute_command("JSON.SET", "doc", "$", "{}")
+        url = self.redis().url
+        self.assertIn("RedisJSON", self.run_mirror("--once", url, status=1))
+        self.run_mirror("--once", "--exclude", "doc", url)
+
     def test_one_keyspace_to_a_redis_cluster(self) -> None:
         options = ["--cluster-enabled", "yes", "--cluster-port"]
         servers = [self.redis(*options, reserve_port()) for _ in range(2)]

@@ -364,9 +364,12 @@ final class MirrorTarget {
     }
 
     private func failure(_ error: ClientError, writing key: Key?) -> ClientError {
-        let advice =
-            error.code.rawValue == "NOREPLICAS"
-            ? " After a cut-over, run 'CONFIG SET min-replicas-to-write 0' there." : ""
+        var advice = ""
+        if error.code.rawValue == "NOREPLICAS" {
+            advice = " After a cut-over, run 'CONFIG SET min-replicas-to-write 0' there."
+        } else if error.message.hasSuffix("Bad data format") {
+            advice = ". A JSON document needs the RedisJSON module there, or --exclude."
+        }
         let subject = key.map { "'\($0.bytes.prefix(200).percentEncoded)' at " } ?? ""
         return ClientError(
             error.code, "\(subject)the target \(address): \(error.message)\(advice)", error.outcome)
