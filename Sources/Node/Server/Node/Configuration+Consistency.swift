@@ -42,7 +42,9 @@ extension Configuration {
         if partitions != count {
             doubts.append(
                 "'partitions' is \(partitions) here, but the cluster has \(count), which takes "
-                    + "precedence: split them with 'martletctl partitions'")
+                    + "precedence: "
+                    + (partitions > count
+                        ? "split them with 'martletctl partitions'" : "set it to \(count)"))
         }
         if let known = topology.member(own), known.zone != zone || known.weight != weight {
             doubts.append(
