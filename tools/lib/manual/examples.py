@@ -11,10 +11,10 @@ from manual.pages import Block, Page
 
 # Debian's Python, which has python3-redis.
 PYTHON = "/usr/bin/python3"
-# Points the tools at the test cluster, and makes redis-cli print as it does on a terminal.
+# Points martletctl at the test cluster, and makes redis-cli print as it does on a terminal.
 PRELUDE = f"""
 set -o pipefail
-redis-cli() {{ command redis-cli --no-raw -p 7379 "$@"; }}
+redis-cli() {{ command redis-cli --no-raw "$@"; }}
 martletctl() {{
     [[ $* == *--admin* ]] || set -- --admin {HOST}:7381 "$@"
     command martletctl "$@"
