@@ -26,7 +26,7 @@ extension Excuse {
         case .availableMode:
             options.mode == .available || plan.workloads?.modes.contains(.available) == true
         case .sloppyQuorum, .tornByFaults, .subscriberUnreachable,
-            .hintNotStored, .nodeStalled, .unverifiedReplica:
+            .hintNotStored, .pagedValue, .nodeStalled, .unverifiedReplica:
             disturbs
         case .unknownOutcome, .journalIncomplete: disturbs || plan.steps > 0
         case .flushed, .repeatedAfterFlush: flushes

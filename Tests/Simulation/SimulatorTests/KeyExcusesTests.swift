@@ -88,7 +88,9 @@ import Testing
         observe(with: DurabilityChecker())
         for step in 0..<3 {
             _ = cluster.ask("SET r0 v\(step)", at: 1)
-            if step == 1 { scene.record(.flushed(node: 1, shard: 0, stamp: 1, hasServed: true)) }
+            if step == 1 {
+                scene.record(.flushed(node: 1, shard: 0, stamp: 1, servedNs: scene.cluster.timeNs))
+            }
             cluster.wait(ms: 1)
         }
         #expect(scene.history.operations.map(scene.flushes.fate) == [.flushed, .open, .kept])

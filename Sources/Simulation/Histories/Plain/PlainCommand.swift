@@ -115,7 +115,7 @@ enum PlainCommand: Sendable, Equatable {
         case ("GETEX", _): getExpiring(words)
         case ("GETDEL", 2): .getDelete
         case ("DEL", 2), ("UNLINK", 2): .delete
-        case ("MARTLET.DEL", 4): .deleteUnchanged
+        case ("MARTLET.DEL", 4), ("MARTLET.DROP", 4): .deleteUnchanged
         case ("EXPIRE", 3...), ("PEXPIRE", 3...), ("EXPIREAT", 3...), ("PEXPIREAT", 3...):
             expire(name, words)
         case ("PERSIST", 2): .persist
@@ -124,6 +124,11 @@ enum PlainCommand: Sendable, Equatable {
         case ("SETBIT", 4):
             number(words[2]).flatMap { place in
                 number(words[3]).map { .setBit(at: place, $0 != 0) }
+            }
+        case ("MARTLET.STORE", 4...):
+            DumpPayload.value(in: words[2]).flatMap { value in
+                let expiry = number(words[3]) == -1 ? [] : [Array("PXAT".utf8), words[3]]
+                return set([words[0], words[1], value] + expiry + words[4...])
             }
         case ("RESTORE", 4...): restore(words)
         case ("BITFIELD", 3...), ("BITFIELD_RO", 3...):

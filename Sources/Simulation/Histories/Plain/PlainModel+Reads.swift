@@ -52,7 +52,9 @@ extension PlainModel {
         guard let bytes else {
             return answer == .nothing ? Result(effect: .none, seen: seen) : nil
         }
-        guard case .list(let parts) = answer, parts.count == 2, parts[0] == .bytes(bytes),
+        // A paged string comes as a payload, with its version.
+        guard case .list(let parts) = answer, parts.count >= 2, case .bytes(let first) = parts[0],
+            (parts.count == 2 ? first : DumpPayload.value(in: first)) == bytes,
             case .integer(let deadlineMs) = parts[1]
         else { return nil }
         guard deadlineMs >= 0 else {

@@ -58,8 +58,8 @@ extension InjectedBug {
         case .writesBesideLaggingReplica:
             Row(
                 "a pop is stored although it needs a replica that is still copying",
-                [.jobsDeliveredOnce], seeds: 1000, needs: [.focus, .sessions, .backlogs],
-                faults: [.catchingUp])
+                [.jobsDeliveredOnce], seeds: 1000,
+                needs: [.previousLevel, .focus, .sessions, .backlogs], faults: [.catchingUp])
         case .locksAvailableKeysAlone:
             Row(
                 "a transaction on available keys locks only its coordinator",
@@ -361,7 +361,7 @@ extension InjectedBug {
         case .sharesExclusiveLocks:
             Row(
                 "a replica grants a lock while another is held",
-                [.strictlySerializable], seeds: 30, needs: [.races],
+                [.strictlySerializable], seeds: 30, needs: [.previousLevel, .races],
                 features: [.registers])
         case .locksBesideOverwrites:
             Row(
@@ -618,7 +618,7 @@ extension InjectedBug {
                 needs: [.races, .spareNodes, .oneReplica], features: [.transfers])
         case .transactionsAlwaysWait:
             Row(
-                "a transaction waits for its keys in any order", .isolation, seeds: 300,
+                "a transaction waits for its keys in any order", .isolation, seeds: 2000,
                 needs: [.races], features: [.transfers])
         case .dropsLocksOfLostDrivers:
             Row(

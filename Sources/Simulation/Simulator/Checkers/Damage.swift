@@ -93,6 +93,11 @@ struct Damage {
         events[key]?.contains { $0.node == node && $0.cause == .putBack } ?? false
     }
 
+    func hasLostPower(_ key: ObjectKey, on node: Int, sinceNs: UInt64) -> Bool {
+        events[key]?.contains { $0.node == node && $0.cause == .powerLoss && $0.timeNs >= sinceNs }
+            ?? false
+    }
+
     func isCorrupted(_ key: ObjectKey, on node: Int) -> Bool {
         corrupted[node]?.contains(key) ?? false
     }

@@ -43,6 +43,7 @@ enum Excuse: String, CaseIterable {
     case presenceUnknown = "presence during a scan unknown"
     case partitionMoved = "partition moved"
     case partitionReceived = "partition received"
+    case pagedValue = "paged value, which anti-entropy brings"
     case hintNotStored = "exit before hints were stored"
     case replicaAdded = "replica added after a write"
     case notRepaired = "neither read nor compared"

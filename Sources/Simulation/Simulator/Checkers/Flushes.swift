@@ -36,8 +36,8 @@ struct Flushes {
 
     /// A shard of `node` drops all that this flush covers, and those before it.
     ///
-    /// - Parameter hasServed: false for one that has let all commands wait since its start.
-    mutating func note(_ stamp: UInt64, by node: Int, hasServed: Bool, atNs timeNs: UInt64) {
+    /// - Parameter servedNs: since when it has let all commands wait.
+    mutating func note(_ stamp: UInt64, by node: Int, servedNs: UInt64, atNs timeNs: UInt64) {
         if all.last.map({ $0.stamp < stamp }) ?? true {
             all.append(Flush(stamp: stamp, firstNs: timeNs, lastNs: timeNs))
         }
@@ -46,7 +46,7 @@ struct Flushes {
         if drop.stamp < stamp { drop.before = drop.stamp }
         drop.stamp = stamp
         drop.atNs = timeNs
-        if hasServed { extend(after: drop.before, upTo: stamp, timeNs) }
+        extend(after: drop.before, upTo: stamp, servedNs)
         dropped[node] = drop
     }
 
@@ -63,7 +63,7 @@ struct Flushes {
 
     private mutating func extend(after first: UInt64, upTo last: UInt64, _ timeNs: UInt64) {
         for index in all.indices where all[index].stamp > first && all[index].stamp <= last {
-            all[index].lastNs = timeNs
+            all[index].lastNs = max(all[index].lastNs, timeNs)
         }
     }
 

@@ -40,8 +40,8 @@ final class HandoffChecker: Checker {
                 let missing = replicas.filter { replica in
                     !dots.contains { replica.context?.contains($0) == true }
                 }
-                if !missing.isEmpty, mayBeAdded(missing.map(\.index), since: write, scene) {
-                    scene.excuse(self, .replicaAdded)
+                if let excuse = excuse(for: write, missedBy: missing.map(\.index), scene) {
+                    scene.excuse(self, excuse)
                     continue
                 }
                 cases += 1
@@ -90,6 +90,21 @@ final class HandoffChecker: Checker {
             }
             return regions.count { $0 == region } <= (counts.last ?? 0) - (counts.min() ?? 0)
         }
+    }
+
+    /// Why these replicas get the write by other means than hints.
+    private func excuse(for write: History.Operation, missedBy replicas: [Int], _ scene: Scene)
+        -> Excuse?
+    {
+        guard !replicas.isEmpty else { return nil }
+        if mayBeAdded(replicas, since: write, scene) { return .replicaAdded }
+        // A replica that awaits its refill declines writes, and needs no hints.
+        if replicas.allSatisfy({ scene.cluster[$0].wasRestored }) { return .unverifiedReplica }
+        // A primary keeps no hint of a patch.
+        let copies = scene.replicas(of: write.key).compactMap {
+            scene.cluster.held(write.key, by: $0)
+        }
+        return copies.contains(where: \.isPaged) ? .pagedValue : nil
     }
 
     private func excuse(for write: History.Operation, _ scene: Scene) -> Excuse? {

@@ -49,8 +49,8 @@ indirect enum Observation {
     case raisedDirectory(node: Int, FeatureLevel)
     /// Only certain to be observed in runs with upgrades.
     case controlArrived(node: Int, ControlMessage)
-    /// A shard is about to drop all that it holds; it may have let all commands wait until now.
-    case flushed(node: Int, shard: Int, stamp: UInt64, hasServed: Bool)
+    /// A shard is about to drop all that it holds; it has let all commands wait since `servedNs`.
+    case flushed(node: Int, shard: Int, stamp: UInt64, servedNs: UInt64)
     /// An admin was told that a flush is made, and that some members have not dropped their data.
     case flushedBut(ProposalID)
     /// An effect waits for a batch, and leaves when that is on the disk.

@@ -53,8 +53,8 @@ final class Scene {
         case .usedFallback(let key, let hasCoordinated):
             fallbacks.note(key, atNs: cluster.timeNs)
             if hasCoordinated { standIns.note(key, atNs: cluster.timeNs) }
-        case .flushed(let node, _, let stamp, let hasServed):
-            flushes.note(stamp, by: node, hasServed: hasServed, atNs: cluster.timeNs)
+        case .flushed(let node, _, let stamp, let servedNs):
+            flushes.note(stamp, by: node, servedNs: servedNs, atNs: cluster.timeNs)
         case .ended(let node):
             endsNs.append(cluster.timeNs)
             flushes.noteEnd(of: node, atNs: cluster.timeNs)

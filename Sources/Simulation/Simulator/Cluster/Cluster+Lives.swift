@@ -171,7 +171,7 @@ extension Cluster {
         guard self[index].disk.finishFlush(topology.partitioning) else { return }
         for shard in 0..<shardCount(index) {
             observer?(
-                .flushed(node: index, shard: shard, stamp: topology.flushStamp, hasServed: false))
+                .flushed(node: index, shard: shard, stamp: topology.flushStamp, servedNs: 0))
         }
     }
 

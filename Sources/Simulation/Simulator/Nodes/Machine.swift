@@ -177,6 +177,8 @@ final class Process {
         var isStalled = false
         /// Whether the data plane has had an effect since the last tick.
         var wasActive = false
+        /// When it last had an event at which it could serve commands; 0 before the first.
+        var servedNs: UInt64 = 0
         /// What the shard's timer is set to; .max for nothing.
         var wakeNs = UInt64.max
         /// What this pass has stored so far.

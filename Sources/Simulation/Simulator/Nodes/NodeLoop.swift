@@ -193,13 +193,15 @@ struct NodeLoop {
         var effects: [ShardEffect] = []
         let before = state.plane.counters
         let epoch = state.plane.epoch
+        if state.plane.readIsEpochConfirmed(now: cluster.now(index)) {
+            state.servedNs = cluster.timeNs
+        }
         if case .topologyAdopted(let topology) = event {
             if topology.flushStamp > state.topology.flushStamp {
-                let hasServed = state.plane.isEpochConfirmed(now: cluster.now(index))
                 cluster.observer?(
                     .flushed(
                         node: index, shard: shard, stamp: topology.flushStamp,
-                        hasServed: hasServed))
+                        servedNs: state.servedNs))
             }
             cluster.follow(topology, index, shard)
         }

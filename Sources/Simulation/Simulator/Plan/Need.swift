@@ -35,6 +35,8 @@ enum Need: Sendable {
     case smallCache
     /// Commands that depend on the value go on without a majority.
     case availableAtomicity
+    /// The feature level of the last release, where safety depends on locks.
+    case previousLevel
     /// Several regions with changing scopes; the removal of one.
     case regions, regionRemoval
 

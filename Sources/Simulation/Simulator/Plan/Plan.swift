@@ -92,6 +92,9 @@ struct Plan {
             // Locks would hide many bugs that need concurrent writes.
             options.mode = .available
         }
+        if spec.needs.contains(.previousLevel) {
+            (options.builds, options.featureLevel) = (nil, .lowest)
+        }
         if !spec.isLong { shorten(&random) }
         if spec.needs.contains(.backlogs) { keepToBacklog(spec.faults) }
         if workloads?.features.contains(.backlogs) == true {

@@ -59,6 +59,8 @@ struct Recovery {
         awaitIntents()
         awaitEmptyQueues()
         if comesToRest() { scanner.countKeys() }
+        // A node may just have begun to delete its old commit records.
+        awaitEmptyQueues()
     }
 
     /// The sweeper frees every expired value without help.
@@ -82,6 +84,7 @@ struct Recovery {
             cluster.shards.allSatisfy {
                 $0.plane.leftovers.isEmpty && $0.plane.inFlightCount == 0
                     && $0.plane.parkedCount == 0 && $0.pass.heldCount == 0
+                    && $0.plane.logStatistics.entries == 0
             }
         }
     }
