@@ -26,6 +26,9 @@ CACHE_KEYS = 20_000
 CACHE_SIZE = "5mb"
 COUNTERS = 8
 EXPIRING_MS = 5000
+# A job that Celery holds when its node stops returns to the queue after this time, by default an
+# hour. The worker looks for such jobs every 100 s.
+VISIBILITY_SECONDS = 60
 JOB = str(Path(__file__).with_name("job.rb"))
 AGENT = REPOSITORY / "Tests/System/ClusterTests/Programs/langgraph_agent.py"
 
@@ -117,11 +120,11 @@ class Clients:
 
 
 class Sidekiq:
-    """A worker and a producer, which print the numbers of their jobs."""
+    """A worker and a producer, which find a node by Sentinel and print their jobs' numbers."""
 
-    def __init__(self, node: Node, folder: Path, stack: contextlib.ExitStack) -> None:
+    def __init__(self, nodes: list[Node], folder: Path, stack: contextlib.ExitStack) -> None:
         def start(log: str, *line: str) -> Process:
-            variables = {"REDIS_URL": f"redis://{node.address}"}
+            variables = {"SENTINELS": " ".join(node.address for node in nodes)}
             return stack.enter_context(Process(line, folder / log, variables))
 
         self.folder = folder
@@ -157,7 +160,8 @@ class Celery:
     def __init__(self, node: Node, folder: Path, stack: contextlib.ExitStack) -> None:
         # With these features, Debian 12's Celery takes no jobs after it reconnects, also to Redis.
         options = ["--without-mingle", "--without-gossip", "--without-heartbeat"]
-        self.application = Application("celery", node.address, folder, stack, (), options)
+        settings = {"VISIBILITY_SECONDS": str(VISIBILITY_SECONDS)}
+        self.application = Application("celery", node.address, folder, stack, (), options, settings)
         self.application.worker.expect("Celery's first job", self.application.has_run_job)
         self.application.enter("busy")
 
@@ -171,7 +175,8 @@ class Celery:
         with contextlib.suppress(Failure):
             wait_for(
                 "the last jobs",
-                lambda: self.application.has_run_job() and not self.application.outcome().lost)
+                lambda: self.application.has_run_job() and not self.application.outcome().lost,
+                VISIBILITY_SECONDS + 120)
         outcome = self.application.outcome()
         summary = (
             f"of {outcome.enqueued:,} Celery jobs, {outcome.duplicated} ran twice and "

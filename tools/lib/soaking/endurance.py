@@ -135,8 +135,11 @@ class Soak:
 
     def run(self, seconds: float) -> None:
         clients = Clients(self.nodes)
+        # Sentinel then names the second node, and the third while that is away.
+        with self.nodes[0].connect() as connection:
+            connection.call("SENTINEL", "FAILOVER", "mymaster")
         with contextlib.ExitStack() as stack:
-            sidekiq = Sidekiq(self.nodes[1], self.group.folder, stack)
+            sidekiq = Sidekiq(self.nodes[:3], self.group.folder, stack)
             celery = Celery(self.nodes[2], self.group.folder, stack)
             agent = LangGraph(self.nodes, self.group.folder, stack)
             pool = stack.enter_context(ThreadPoolExecutor(16))

@@ -4,6 +4,15 @@ Sidekiq.logger.level = Logger::WARN
 Redis.silence_deprecations = true if Redis.respond_to?(:silence_deprecations=)
 $stdout.sync = true
 
+# Sidekiq drops the job that it holds if it cannot reach its server, so it needs another node.
+sentinels = ENV.fetch("SENTINELS").split.map do |address|
+  host, port = address.split(":")
+  { host: host, port: Integer(port) }
+end
+connection = { url: "redis://mymaster", sentinels: sentinels, role: :master }
+Sidekiq.configure_server { |config| config.redis = connection }
+Sidekiq.configure_client { |config| config.redis = connection }
+
 class Recorded
   include Sidekiq::Worker
 

@@ -2,7 +2,7 @@
 
 import contextlib
 import re
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
@@ -56,6 +56,7 @@ class Application:
     def __init__(
         self, name: str, address: str, folder: Path, stack: contextlib.ExitStack,
         sentinels: Sequence[str] = (), worker_options: Sequence[str] = (),
+        settings: Mapping[str, str] | None = None,
     ) -> None:  # fmt: skip
         library = LIBRARIES[name]
         self._folder = folder / name
@@ -66,6 +67,7 @@ class Application:
             "QUEUE": name, "REDIS_URL": f"redis://{address}",
             "SENTINELS": " ".join(sentinels if library.uses_sentinel else []),
             "PYTHONPATH": str(REPOSITORY / "tools/lib"), "PYTHONDONTWRITEBYTECODE": "1",
+            **(settings or {}),
         }  # fmt: skip
         self.worker, self.producer = (
             stack.enter_context(Process(line, self._folder / log, variables))
