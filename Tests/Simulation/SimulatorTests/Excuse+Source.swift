@@ -13,7 +13,7 @@ extension Excuse {
         case .repeatedAfterFlush:
             (
                 "consistency.md",
-                "A write that is ordered after it may also have been visible before it."
+                "A client may so see its value both before and after the flush"
             )
         case .copiesLost: ("consistency.md", "each affected node can lose one interval of writes")
         case .logMajorityLost:

@@ -5,17 +5,6 @@ internal import MartletPeerProtocol
 internal import MartletPlacement
 internal import MartletRecords
 
-/// A hash with expired fields, as this replica has it.
-struct ExpiredHash: Sendable {
-    let key: ObjectKey
-    let context: CausalContext
-    let fingerprint: UInt64
-
-    init(_ key: ObjectKey, _ object: borrowing Object) {
-        (self.key, context, fingerprint) = (key, object.context, object.fingerprint)
-    }
-}
-
 /// Holds back the removal of a local key's expired fields until its replicas in the other regions
 /// have shown that they know no more of it. The removal would beat a renewal that is on its way.
 ///
