@@ -98,7 +98,7 @@ class Clients:
         connection.call("SET", key, cached_value(key), "PX", EXPIRING_MS)
         self.expiring.append((key, time.monotonic() + EXPIRING_MS / 1000 + 1))
         self.counts["expiring writes"] += 1
-        while self.expiring[0][1] < time.monotonic():
+        while self.expiring and self.expiring[0][1] < time.monotonic():
             expired, _ = self.expiring.popleft()
             expect(expired, connection.call("GET", expired), None)
 
