@@ -34,8 +34,9 @@ extension Secret {
 
     private static func isAssignment(_ text: String) -> Bool {
         let name = String(text.prefix { !"=: ".contains($0) })
+        guard name != text else { return false }
         let setting =
             Setting.named(name) ?? Setting.all.first { Environment.variable(for: $0.name) == name }
-        return name != text && setting?.isSecret == true
+        return setting?.isSecret == true
     }
 }

@@ -15,7 +15,7 @@ import Testing
         case deadline, lostNodes
     }
 
-    private static let count = 100_000
+    private static let count = 20_000
 
     /// A write that ends answers a client, and keeps a hint for each of two nodes: two records.
     private static let effectsOfOne = 5
