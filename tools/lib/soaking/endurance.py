@@ -167,11 +167,14 @@ class Soak:
             growing = self.report_peaks()
             for node in self.nodes:
                 bank.check(node, clients.bank.acknowledged)
-            self.say(agent.finish())
-            self.say(sidekiq.finish())
-            self.say(celery.finish())
-            if growing:
-                raise Failure(f"still growing: {'; '.join(growing)}")
+            problems = [f"still growing: {name}" for name in growing]
+            for finish in (agent.finish, sidekiq.finish, celery.finish):
+                try:
+                    self.say(finish())
+                except Failure as failure:
+                    problems.append(str(failure))
+            if problems:
+                raise Failure("\n".join(problems))
 
 
 def main() -> int:
