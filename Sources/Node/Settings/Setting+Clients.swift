@@ -34,7 +34,8 @@ extension Setting {
             exits as soon as that is done. Requests still in flight at this timeout, such as those
             that wait for a stall to end, lose their connection, and their outcome is unknown.
             Keep it above 'request-timeout-ms', and below the time after which the service manager
-            kills the process. 0 skips the drain.
+            kills the process. 0 skips the drain. A node with clients of blocking commands first
+            serves on for a tenth of this time, at most 5 s, and gives them no more elements.
             """),
         Setting(
             .clients, "value-max", \.valueBytesMax,

@@ -111,6 +111,28 @@ extension ClusterScenarios.SentinelScenarios {
         #expect(try alone.call("SENTINEL", "FAILOVER", "mymaster").isError("NOGOODSLAVE"))
     }
 
+    @Test func `a stopping master gives workers no job, and lets them record their last`() throws {
+        let cluster = try Cluster(nodes: 3, ["drain-timeout-ms": "60000"])
+        try cluster.waitUntilAllServe()
+        try cluster.waitForMaster(0)
+        let (idle, busy, pooled) = (
+            try cluster[0].connect(), try cluster[0].connect(), try cluster[0].connect()
+        )
+        #expect(try pooled.call("RPUSH", "jobs", "first") == .integer(1))
+        #expect(try busy.call("BLPOP", "jobs", "0") == .array([.bulk("jobs"), .bulk("first")]))
+        try idle.send("BLPOP jobs 0\r\n")
+        try wait(for: "a blocked client") { try cluster[0].info("blocked_clients") == "1" }
+
+        cluster[0].process?.signal(SIGTERM)
+        try wait(for: "another master") { try cluster[2].namedPort() == cluster[1].port }
+        #expect(try pooled.call("HSET", "unacked", "first", "1") == .integer(1))
+        #expect(try cluster[0].call("RPUSH", "jobs", "second") == .integer(1))
+        try busy.send("BLPOP jobs 0.01\r\n")
+        #expect(try cluster[0].process?.wait() == .exited(0))
+        #expect(try idle.receiveToEnd() + busy.receiveToEnd() == [])
+        #expect(try cluster[1].call("LRANGE", "jobs", "0", "-1") == .array([.bulk("second")]))
+    }
+
     @Test func `the sentinel port is only a sentinel`() throws {
         let cluster = try Cluster(nodes: 0)
         let ports = (0..<3).map { _ in Place.loopback().client }

@@ -25,6 +25,7 @@ final class BlockedCommand {
     private var cancelTimer: (() -> Void)?
     private var cancelPoll: (() -> Void)?
     private var secondsBegun = 0
+    private var hasBegun = false
 
     init(
         _ wait: BlockingWait, _ progress: PendingReplies.PlanProgress, _ arguments: ArgumentList,
@@ -49,7 +50,13 @@ final class BlockedCommand {
 
     private var isOver: Bool { session.blocked !== self }
 
+    /// Its turns then run out, and go to other nodes' clients.
+    private var isHeld: Bool { session.desk.pause.isOn || session.desk.isHandingOver }
+
     func begin() {
+        // The drain ends it. It must not time out, since it has not seen its keys empty.
+        guard !session.desk.isHandingOver else { return }
+        hasBegun = true
         if let ms = wait.timeoutMs {
             // The loop's clock is rounded down.
             cancelTimer = session.desk.loop.schedule(afterMs: ms + 1) { [weak self] in
@@ -75,10 +82,9 @@ final class BlockedCommand {
         }
         switch notice.kind {
         case .joined(let mayTry) where wait.isForStreams:
-            if mayTry, !session.desk.pause.isOn { carryOut(client.noteTurn(key)) }
+            if mayTry, !isHeld { carryOut(client.noteTurn(key)) }
         case .joined(let mayTry): carryOut(client.noteJoined(key, mayTry: mayTry))
-        // During `CLIENT PAUSE` the turn runs out, and goes to other nodes' clients.
-        case .turn: if !session.desk.pause.isOn { carryOut(client.noteTurn(key)) }
+        case .turn: if !isHeld { carryOut(client.noteTurn(key)) }
         }
     }
 
@@ -95,7 +101,7 @@ final class BlockedCommand {
 
     func secondPassed() {
         secondsBegun += 1
-        guard !session.desk.pause.isOn, !session.desk.barrier.isClosed else { return }
+        guard !isHeld, !session.desk.barrier.isClosed else { return }
         carryOut(client.retry())
     }
 
@@ -105,13 +111,15 @@ final class BlockedCommand {
         cancelPoll = session.desk.loop.schedule(afterMs: ms) { [weak self] in
             guard let self else { return }
             cancelPoll = nil
-            guard !session.desk.pause.isOn else { return schedulePoll() }
+            guard !isHeld else { return schedulePoll() }
             for key in keys.indices where !isOver { carryOut(client.noteTurn(key)) }
         }
     }
 
     /// Ends the wait with `reply`, unless an attempt in flight finds an element.
-    func stop(with reply: Reply) { carryOut(client.stop(with: reply)) }
+    func stop(with reply: Reply) {
+        carryOut(hasBegun ? client.stop(with: reply) : [.finish(reply)])
+    }
 
     /// The client has gone. An attempt in flight ends as an ordinary plan, and takes nothing.
     func abandon() {
@@ -148,6 +156,7 @@ final class BlockedCommand {
 
     private func end() {
         session.blocked = nil
+        session.desk.lastUnblockedNs = session.desk.loop.now.monotonicNs
         cancelTimer.take()?()
         cancelPoll.take()?()
         for key in keys.prefix(joinedCount) { send(.leave, key) }

@@ -1,4 +1,5 @@
 internal import MartletCommands
+internal import MartletEssentials
 internal import MartletRESP
 
 /// Where a client's connection stands while the node drains.
@@ -145,6 +146,13 @@ extension ClientDesk {
     }
 
     public static let drainTickMs: UInt32 = 10
+
+    /// Returns whether a client may hold an element of a blocking command, or be about to get one.
+    public func beginHandover(recentMs: UInt64) -> Bool {
+        isHandingOver = true
+        let isRecent = lastUnblockedNs.map { loop.now.monotonicNs < $0 + recentMs * 1_000_000 }
+        return isRecent == true || sessions.all.contains { $0.blocked != nil }
+    }
 
     /// Commands that wait for the end of `CLIENT PAUSE` or for an element have done nothing, and
     /// are refused too.

@@ -85,6 +85,10 @@ public final class ClientDesk {
     let turns: Turns
     var pause = ClientPause()
     public private(set) lazy var scripts = ScriptDesk(self)
+    /// The node is about to drain, or is draining. Blocking commands take no more elements.
+    public internal(set) var isHandingOver = false
+    /// When a blocking command last ended.
+    var lastUnblockedNs: UInt64?
     /// The node is shutting down: see `SessionDrain`.
     public internal(set) var isDraining = false
     /// The reply to commands that use data; nil unless the node must not serve any.

@@ -27,9 +27,7 @@ final class Sentinel: Sendable {
 
     var gossip: SentinelGossip { state.withLock { $0.gossip } }
 
-    func master(_ desk: ClientDesk) -> SentinelMaster {
-        SentinelMaster(desk, state.withLock { $0.gossip.own.preference })
-    }
+    func master(_ desk: ClientDesk) -> SentinelMaster { SentinelMaster(desk, gossip) }
 
     /// The reachable members that choose among the same nodes.
     func peers(_ desk: ClientDesk) -> [NodeNumber] {
@@ -75,6 +73,16 @@ final class Sentinel: Sendable {
             state.withLock { $0.gossip.noteListing(nowNs: SystemClock.monotonicNs()) }
             done()
         }
+    }
+
+    /// Has the peers name another master, if this node is theirs and is about to stop.
+    func stepDown(
+        timeoutMs: Int, _ desk: ClientDesk, _ node: NodeServices, done: @escaping () -> Void
+    ) {
+        let (own, before) = (desk.host.number, gossip)
+        update(desk, node)
+        guard before.own.master == own || before.isNamedByPeer(own) else { return done() }
+        send(to: peers(desk), timeoutMs: timeoutMs, desk, node) { _ in done() }
     }
 
     /// Moves the master to the next fit member, on all reachable nodes.
@@ -140,8 +148,8 @@ final class Sentinel: Sendable {
 
     /// Notes which master this node names, and publishes `+switch-master` if that has changed.
     func update(_ desk: ClientDesk, _ node: NodeServices) {
-        let preference = gossip.own.preference
-        let master = SentinelMaster(desk, preference)
+        let gossip = gossip
+        let (preference, master) = (gossip.own.preference, SentinelMaster(desk, gossip))
         // Some clients follow any sentinel's message, and would move to a node that is cut off.
         let number = master.isCutOff || desk.configuration.isClusterMode ? nil : master.current
         let change: (old: ClusterView.ShownMember, new: ClusterView.ShownMember, isFailover: Bool)?

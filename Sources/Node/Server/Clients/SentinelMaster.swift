@@ -11,13 +11,13 @@ struct SentinelMaster {
     /// The data nodes of the home region, ascending.
     private let members: [Member]
     private let desk: ClientDesk
-    private let first: NodeNumber
+    private let gossip: SentinelGossip
 
-    init(_ desk: ClientDesk, _ preference: SentinelReport.Preference) {
+    init(_ desk: ClientDesk, _ gossip: SentinelGossip) {
         let topology = desk.host.topology
         let home = topology.homeRegion(of: desk.host.number).name
         members = topology.members.filter { $0.region == home && !$0.isWitness }
-        (self.desk, first) = (desk, preference.first)
+        (self.desk, self.gossip) = (desk, gossip)
     }
 
     var current: NodeNumber { choose(among: candidates) ?? desk.host.number }
@@ -31,15 +31,23 @@ struct SentinelMaster {
         return next == current ? nil : next
     }
 
-    /// The members that are not leaving, in order of preference.
+    /// The members that are not leaving, in order of preference. One that names a member after
+    /// itself has declined, for example because it is about to stop.
     private var candidates: [NodeNumber] {
         let all = members.filter { !$0.isLeaving }.map(\.number)
-        return all.filter { $0 >= first } + all.filter { $0 < first }
+        let preference = gossip.own.preference
+        let ordered = all.filter { $0 >= preference.first } + all.filter { $0 < preference.first }
+        return ordered.enumerated().filter { index, node in
+            guard let report = gossip.peers[node], report.preference == preference,
+                let named = report.master
+            else { return true }
+            return !ordered[(index + 1)...].contains(named)
+        }.map(\.element)
     }
 
     /// The first of the fittest candidates, unless all are stalled or unreachable.
     private func choose(among candidates: [NodeNumber]) -> NodeNumber? {
-        candidates.filter { $0 != desk.host.number || !desk.isDraining }
+        candidates.filter { $0 != desk.host.number || !desk.isHandingOver }
             .map { (node: $0, fitness: desk.host.fitness(of: $0)) }
             .filter { $0.fitness < .stalled }.min { $0.fitness < $1.fitness }?.node
     }

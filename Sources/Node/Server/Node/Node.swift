@@ -413,6 +413,7 @@ public final class Node {
     private func drain() {
         let timeoutMs = UInt64(services.configuration.current.drainTimeoutMs)
         Lifecycle.shared.noteDraining(timeoutMs: timeoutMs)
+        let usedMs = Handover(services: services, drainTimeoutMs: timeoutMs).run()
         for host in services.hosts {
             host.loop.perform { host.assumeIsolated { $0.shard?.clients.beginDrain() } }
         }
@@ -420,7 +421,7 @@ public final class Node {
         for listener in clientListeners {
             services.hosts[0].loop.perform { listener.value.finish() }
         }
-        if timeoutMs > 0 { Drain(services: services, timeoutMs: timeoutMs).run() }
+        if timeoutMs > usedMs { Drain(services: services, timeoutMs: timeoutMs - usedMs).run() }
     }
 
     private func stop() {
