@@ -124,4 +124,28 @@ import Testing
             #expect(isIsolated == (bug == nil))
         }
     }
+
+    /// Release 0.4.0 takes its only exclusive lock there.
+    @Test(arguments: [FeatureLevel.fifth, .sixth])
+    func `an available key's slow first replica is skipped only after the upgrade`(
+        level: FeatureLevel
+    ) throws {
+        let stage = try StagedCluster(level: level)
+        stage.test.setKeyspace("k", mode: .available)
+        stage.cluster.wait(ms: 2000)
+        let block = "[INCR k, INCR k]"
+        stage.hold(from: [1], to: [2])
+        let first = try stage.send(block, at: 2)
+        stage.cluster.wait(ms: 250)
+        stage.releaseAll()
+        #expect(try stage.reply(first) == "[1, 2]")
+        stage.cluster.wait(ms: 100)
+
+        stage.hold(from: [2], to: [1])
+        let second = try stage.send(block, at: 2)
+        stage.cluster.wait(ms: 20)
+        #expect((second.openCount == 0) == (level == .sixth))
+        stage.releaseAll()
+        #expect(try stage.reply(second) == "[3, 4]")
+    }
 }

@@ -83,8 +83,11 @@ extension LockPlan {
             locksAll =
                 mode.claim != nil || context.hasSlowDisk || request.operation.mayBeRedundant
                 || command.lock.wasRefused && request.readQuorum(beyondMajorityOf: replicas) != nil
-            let responsive = context.routing.peers(in: replicas, asFitAs: .noSpace).subtracting(
-                context.slowPlaces(of: replicas))
+            var responsive = context.routing.peers(in: replicas, asFitAs: .noSpace)
+            // Release 0.4.0 locks an `available` key exclusively at its first replica alone.
+            if isOrdered || context.routing.usesBallots {
+                responsive = responsive.subtracting(context.slowPlaces(of: replicas))
+            }
             places = locksAll ? majority.union(candidates.intersection(responsive)) : majority
             // The other writes of an `available` key do not wait for intents, so it has none.
             (isOfMajority, isProposing) = (true, isOrdered || !context.routing.usesBallots)
