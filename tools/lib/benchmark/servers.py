@@ -170,7 +170,8 @@ class Programs:
     # etcd
 
     def start_etcd(self, nodes=3):
-        ports = [free_ports(2) for _ in range(nodes)]
+        free = free_ports(2 * nodes)
+        ports = list(zip(free[:nodes], free[nodes:]))
         cluster = ",".join(f"e{i}=http://127.0.0.1:{peer}" for i, (_, peer) in enumerate(ports))
         processes = []
         for index, (client, peer) in enumerate(ports):
