@@ -66,7 +66,7 @@ def measure(
     systems = [*builds, kvrocks, valkey]
     for system in systems:
         fill(system)
-    table = []
+    table, rates = [], []
     for name, row in ROWS.items():
         plain = [b"".join(encode(*command) for command in row.draw()) for _ in range(2 * KEYS)]
         loads = [(plain, row.lines)] * (len(systems) - 1)
@@ -76,12 +76,15 @@ def measure(
             [transactions.drive(system, *load, CONNECTIONS, seconds)
              for system, load in zip(systems, loads, strict=True)]
             for seconds in [min(settings.seconds, 1)] + [settings.seconds] * settings.rounds]
+        rates.append([name, *(
+            f"{statistics.median(each[index][0] for each in rounds):,.0f}"
+            for index in range(len(systems)))])
         for index, build in enumerate(builds):
             ratios = [
                 [each[index][1] / each[-2][1] for each in rounds],
                 [each[index][0] / each[-1][0] for each in rounds],
                 [each[index][1] / each[-1][1] for each in rounds]]
-            table.append([f"{name}, {build.name}", *map(spread, ratios)])
+            table.append([f"{name}, {build.name}" if index else name, *map(spread, ratios)])
             print("   " + " | ".join(table[-1]), file=sys.stderr, flush=True)
             for peer, own, goal in zip((kvrocks, valkey), ratios, row.goals, strict=False):
                 if index == 0:
@@ -95,3 +98,4 @@ def measure(
     report.table(
         ["", "per CPU-second, to Kvrocks", "per second, to Valkey", "Valkey's share of the CPU"],
         table)
+    report.table(["Operations a second", *(system.name for system in systems)], rates)

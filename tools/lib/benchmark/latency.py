@@ -236,7 +236,7 @@ def cells(rounds: list[Measurement]) -> list[str]:
         seconds, medians(lambda each: each.latency["p99"], ".1f"),
         medians(lambda each: each.latency["p99.9"], ".1f"), medians(lambda each: each.cores, ".2f"),
         medians(lambda each: each.queued, ".0%"),
-        f"{statistics.median(own):.2f} ({min(own):.2f}-{max(own):.2f})" if own else "",
+        f"{statistics.median(own):.2f} ({min(own):.2f}–{max(own):.2f})" if own else "",
         medians(lambda each: each.long_passes, ".1%"),
         str(sum(each.during.failed for each in rounds))]
 

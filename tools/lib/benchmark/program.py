@@ -10,7 +10,8 @@ from pathlib import Path
 
 from harness.programs import build
 
-from . import datatypes, defaults, machine, proportion, rounds, rude, scale, setup
+from . import datatypes, defaults, machine, proportion, publishing, rounds, rude, scale, setup
+from .published import PARTS
 from .report import Report
 from .runner import Runner, Settings
 from .sections import SECTIONS
@@ -40,12 +41,16 @@ def parse(arguments):
     )
     parser.add_argument("sections", metavar="SECTION", nargs="*", help="what to measure")
     parser.add_argument("--quick", action="store_true", help="one short round of each")
+    parser.add_argument(
+        "--manual", action="store_true",
+        help="measure the tables of docs/performance.md and write them there; of the other options"
+        f" only --binaries and --dir apply. In place of sections, name parts: {', '.join(PARTS)}")
     parser.add_argument("--rounds", type=int, metavar="COUNT", help="rounds (5)")
     parser.add_argument("--seconds", type=float, metavar="SECONDS", help="of one measurement (5)")
     parser.add_argument("--output", type=Path, metavar="FILE", help="write the report to FILE")
     parser.add_argument(
         "--json", type=Path, metavar="FILE",
-        help="write goals, and the figures of the sections on faults, to FILE as JSON")
+        help="write goals, tables and the figures of the sections on faults, to FILE as JSON")
     parser.add_argument(
         "--chart", type=Path, metavar="FILE", help="defaults, outage: draw it as a PNG file")
     parser.add_argument(
@@ -101,8 +106,8 @@ def parse(arguments):
     )
     options = parser.parse_args(arguments)
     for name in options.sections:
-        if name not in SECTIONS:
-            parser.error(f"unknown section '{name}'")
+        if name not in (PARTS if options.manual else SECTIONS):
+            parser.error(f"unknown {'part' if options.manual else 'section'} '{name}'")
     for name in options.rows:
         if name not in ROWS:
             parser.error(f"unknown row '{name}'")
@@ -127,7 +132,7 @@ def main(arguments):
     # Ends through the same clean-up as everything else.
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(1))
     try:
-        return measure(options)
+        return publish(options) if options.manual else measure(options)
     except (StartError, setup.SetupError, OSError) as error:
         print(f"tools/bench: {error}", file=sys.stderr)
         return 1
@@ -149,11 +154,20 @@ def server_directory(options):
             yield directory
 
 
+def find_binaries(options):
+    products = ("martlet", "martlet-bench", "martletctl", "martlet-dump")
+    return (options.binaries or build(*products, profile="package")).resolve()
+
+
+def publish(options):
+    shared = ["--binaries", str(find_binaries(options)), "--dir", str(options.dir.resolve())]
+    return publishing.publish(options.sections, shared)
+
+
 def measure(options):
     names = options.sections or list(SECTIONS)
     setup.install(REPOSITORY, names)
-    products = ("martlet", "martlet-bench", "martletctl", "martlet-dump")
-    binaries = (options.binaries or build(*products, profile="package")).resolve()
+    binaries = find_binaries(options)
     for name in ("martlet",) if names == ["rounds"] else ("martlet", "martlet-bench"):
         if not (binaries / name).exists():
             raise setup.SetupError(f"there is no {name} in {binaries}")

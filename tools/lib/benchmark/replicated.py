@@ -100,7 +100,7 @@ def compare(systems: list[Untyped], workload: Workload, runner: Untyped) -> tupl
     ratios = [[each[index] / each[0] for each in rounds] for index in range(1, len(systems))]
     row = [
         workload.name, reporting.number(statistics.median(each[0] for each in rounds)),
-        *(f"{statistics.median(own):.2f} ({min(own):.2f}-{max(own):.2f})" for own in ratios)]
+        *(f"{statistics.median(own):.2f} ({min(own):.2f}–{max(own):.2f})" for own in ratios)]
     return row, statistics.median(ratios[0])
 
 

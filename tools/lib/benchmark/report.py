@@ -9,6 +9,8 @@ class Report:
         self.goals = []
         self.figures = {}
         self.summary_at = 0
+        self.tables = []
+        self.heading = self.last_paragraph = ""
 
     @property
     def text(self):
@@ -24,7 +26,7 @@ class Report:
         goals = [
             dict(zip(("what", "goal", "measured", "verdict"), each)) for each in self.goals]
         facts = [line[2:] for line in self.lines[:self.summary_at] if line.startswith("- ")]
-        return {"facts": facts, "goals": goals, "figures": self.figures}
+        return {"facts": facts, "goals": goals, "figures": self.figures, "tables": self.tables}
 
     def summarise_here(self):
         """The goals of all sections are listed at this place."""
@@ -46,9 +48,11 @@ class Report:
         return part.lines
 
     def title(self, text, level=2):
+        self.heading, self.last_paragraph = text, ""
         self.lines += ["", "#" * level + " " + text, ""]
 
     def paragraph(self, text):
+        self.last_paragraph = text
         self.lines += [text, ""]
 
     def bullets(self, items):
@@ -56,6 +60,9 @@ class Report:
 
     def table(self, header, rows, numbers_from=1):
         """Columns from `numbers_from` on are aligned to the right."""
+        self.tables.append({
+            "caption": f"{self.heading}\n{self.last_paragraph}",
+            "header": list(map(str, header)), "rows": [list(map(str, row)) for row in rows]})
         widths = [max(len(str(row[i])) for row in [header, *rows]) for i in range(len(header))]
 
         def line(cells):

@@ -131,15 +131,16 @@ def measure(programs: Untyped, runner: Untyped, report: Untyped) -> None:
     report.title("Programs")
     report.paragraph(
         f"Martlet with `wal-sync 1000`, Redis with `appendfsync everysec`. {CLIENTS} connections,"
-        " spread over the nodes, each with keys of its own. Operations per second, and per server"
-        " CPU-second:")
-    rows = []
+        " spread over the nodes, each with keys of its own.")
+    # By workload, system and round.
+    results = {}
     for name, workload in WORKLOADS.items():
-        results = [[throughput(each, workload, seconds) for each in systems] for _ in range(rounds)]
-        rows.append([name] + [
-            ", ".join(reporting.number(statistics.median(part)) for part in zip(*own, strict=True))
-            for own in zip(*results, strict=True)])
-    report.table(["", *names], rows)
+        found = [[throughput(each, workload, seconds) for each in systems] for _ in range(rounds)]
+        results[name] = list(zip(*found, strict=True))
+    for index, title in enumerate(["Operations a second", "Per server CPU-second"]):
+        report.table([title, *names], [
+            [name, *(reporting.number(statistics.median(r[index] for r in own)) for own in each)]
+            for name, each in results.items()])
 
     sidekiq.measure(systems, report)
 
