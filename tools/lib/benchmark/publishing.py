@@ -1,6 +1,7 @@
 """`tools/bench --manual`: runs the benchmarks of docs/performance.md, and writes their tables."""
 
 import json
+import re
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -45,6 +46,10 @@ def write(name: str) -> None:
     machine = next(fact for fact in reports[0]["facts"] if fact.startswith("Machine"))
     method = ["```sh", f"# {machine}", *(f"tools/bench {each}" for each in part.commands), "```"]
     blocks = ["\n".join(method), *(each.render(tables) for each in part.excerpts)]
+    # Rates count only the requests that succeed.
+    for index in range(len(reports)):
+        text = report_path(name, index).with_suffix(".md").read_text()
+        blocks += re.findall(r"(?m)^\**Errors of .*$", text)
     page = Page(REPOSITORY, PAGE)
     page.write(page.filled({REGION_PREFIX + name: "\n\n".join(blocks)}))
 
