@@ -4,7 +4,7 @@ public import MartletEssentials
 public struct ProposedWrite: Sendable, Equatable {
     public var record: [UInt8]
     public var timeoutMs: UInt32
-    /// Ascending on its connection, so that no duplicate is accepted after a refusal.
+    /// Unique on its connection, so that no duplicate is accepted after a refusal.
     public var sequence: UInt64
     /// The ID of the request that has locked the key for it; 0 for none.
     public var lock: UInt64 = 0

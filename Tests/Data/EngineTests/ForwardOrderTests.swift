@@ -269,12 +269,24 @@ import Testing
         let isNew: [Bool] = [5, 5, 3, 3, 6, 80, 5, 17, 17, 16, 200].map {
             taken.insert($0, one, nowNs: 1)
         }
-        #expect(
-            isNew == [
-                true, false, true, false, true, true, false, true, false, false, true,
-            ])
+        #expect(isNew == [true, false, true, false, true, true, false, true, false, true, true])
         let isNewElsewhere = taken.insert(5, other, nowNs: 1)
         #expect(isNewElsewhere)
+    }
+
+    @Test(arguments: [1, 63, 100_000, UInt64.max - 400_000])
+    func `a number is new although a whole window has overtaken it`(first: UInt64) {
+        var taken = ReceivedSequences()
+        let size = ReceivedSequences.windowSize
+        func countNew(_ numbers: some Sequence<UInt64>) -> UInt64 {
+            UInt64(numbers.count { taken.insert($0, LinkID(rawValue: 1), nowNs: 1) })
+        }
+        for start in [first, first + size + 1, first + 4 * size] {
+            #expect(countNew((start...start + size).reversed()) == size + 1)
+            #expect(countNew(start...start + size) == 0)
+        }
+        // These were never received, but are too old to tell.
+        #expect(countNew(first + 3 * size..<first + 4 * size - 64) == 0)
     }
 
     @Test func `a clock's bound is never ahead of the clock`() {

@@ -29,6 +29,17 @@ extension ClusterScenarios.OverloadScenarios {
         #expect(try node.metric("martlet_overloads_total") > 0)
     }
 
+    /// Each reply starts a client's next command, while proposals still wait for the same batch.
+    @Test func `no write of many short pipelines times out`() throws {
+        let cluster = try Cluster(nodes: 3, ["shards": "1", "wal-sync": "1000"])
+        let load = "--connections 150 --pipeline 2 --keys 20000 --operations 30000 --timeout 10 set"
+        let run = try Certificates.run(
+            "martlet-bench",
+            ["--json", "--server", cluster[0].place.client.text]
+                + load.split(separator: " ").map(String.init))
+        #expect(run.isSuccess && !run.output.contains("TIMEOUT"), "\(run.output)\(run.errors)")
+    }
+
     /// Bytes of each value; some hundred of them fill all queues that the nodes have.
     private static let valueSize = 64 << 10
     /// Values written while the peer stands still: 160 MiB.

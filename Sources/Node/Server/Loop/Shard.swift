@@ -383,6 +383,17 @@ final class Shard {
 
     // MARK: Effects
 
+    /// Tells the data plane of the disk's progress, and delivers what has waited for it. What
+    /// follows from either comes afterwards, so that no message overtakes one that was held.
+    private func release(after event: ShardEvent) {
+        invariant(!isCarryingOut, "a batch was committed by an effect")
+        isCarryingOut = true
+        apply(event)
+        while let effect = pass.release() { deliver(effect) }
+        isCarryingOut = false
+        carryOut()
+    }
+
     private func carryOut() {
         guard !isCarryingOut else { return }
         isCarryingOut = true
@@ -618,8 +629,7 @@ final class Shard {
         // Otherwise the intake's effects could overtake those that are about to be released.
         drainIntake()
         pass.noteWritten(number)
-        apply(.written(number))
-        while let effect = pass.release() { deliver(effect) }
+        release(after: .written(number))
         let isWanted = isSyncWanted || pass.wantsSync || !topologyWaiters.isEmpty
         if isCommittingAlways || isWanted { requestSync() }
     }
@@ -633,8 +643,7 @@ final class Shard {
     private func noteDurable(_ number: UInt64) {
         drainIntake()
         pass.noteDurable(number)
-        apply(.durable(number))
-        while let effect = pass.release() { deliver(effect) }
+        release(after: .durable(number))
         let durable = pass.durableBatch
         for waiter in topologyWaiters where waiter.batch <= durable { waiter.done() }
         topologyWaiters.removeAll { $0.batch <= durable }
