@@ -9,7 +9,8 @@ sentinels = ENV.fetch("SENTINELS").split.map do |address|
   host, port = address.split(":")
   { host: host, port: Integer(port) }
 end
-connection = { url: "redis://mymaster", sentinels: sentinels, role: :master }
+# The timeout outlasts a stall. Otherwise the client resends commands that may have run.
+connection = { url: "redis://mymaster", sentinels: sentinels, role: :master, timeout: 30 }
 Sidekiq.configure_server { |config| config.redis = connection }
 Sidekiq.configure_client { |config| config.redis = connection }
 
