@@ -1,7 +1,7 @@
 """Five nodes serve job queues, LangGraph and other clients through faults and maintenance.
 
-Nothing that was acknowledged may be lost. Memory, disk use and descriptors must level off: their
-peaks in the last third of the run are compared with those in the middle third.
+Nothing that was acknowledged may be lost. Memory, disk use and descriptors must level off: the
+last third of the run is compared with the middle third.
 """
 
 import argparse
@@ -24,11 +24,11 @@ from harness.nodes import SMALL, Node, Nodes, wait_until_healthy
 from harness.waiting import wait_for
 
 from soaking.applications import Celery, Clients, LangGraph, Sidekiq
+from soaking.growth import DESCRIPTORS, DISK, MEMORY
 
 SETTINGS = SMALL | {"request-timeout-ms": 2000}
 EVENT_SECONDS = 30
-GROWTH_MAX = 1.2
-RESOURCES = ["memory in MiB", "disk in MiB", "descriptors"]
+RESOURCES = [MEMORY, DISK, DESCRIPTORS]
 
 
 def usage(node: Node) -> list[float]:
@@ -122,14 +122,15 @@ class Soak:
                 due = time.monotonic() - self.began + pause
             time.sleep(2)
 
-    def report_peaks(self) -> list[str]:
+    def report_levels(self) -> list[str]:
         """Returns what is still growing."""
-        names = [f"{what}, {where}" for where in ("node-1", "all nodes") for what in RESOURCES]
+        columns = itertools.product(("node-1", "all nodes"), RESOURCES)
         growing = []
-        for column, name in enumerate(names):
-            peaks = [max(sample[column] for sample in third) for third in self.samples]
-            self.say(f"peak {name}: " + ", ".join(f"{peak:.0f}" for peak in peaks))
-            if peaks[2] > GROWTH_MAX * peaks[1]:
+        for column, (where, resource) in enumerate(columns):
+            name = f"{resource.name}, {where}"
+            thirds = [[sample[column] for sample in third] for third in self.samples]
+            self.say(f"{name}: " + ", ".join(f"{resource.level(third):.1f}" for third in thirds))
+            if resource.is_growing(thirds):
                 growing.append(name)
         return growing
 
@@ -164,7 +165,7 @@ class Soak:
                 client.result()
             for what, count in sorted(clients.counts.items()):
                 self.say(f"{count:,} {what}")
-            growing = self.report_peaks()
+            growing = self.report_levels()
             for node in self.nodes:
                 bank.check(node, clients.bank.acknowledged)
             problems = [f"still growing: {name}" for name in growing]

@@ -98,6 +98,7 @@ def tool_jobs(programs: Path) -> list[Job]:
         *jobs,
         Job("runner", [sys.executable, "-B", "-m", "testing.test_runner"]),
         Job("histories", [sys.executable, "-B", "-m", "soaking.test_histories"]),
+        Job("growth", [sys.executable, "-B", "-m", "soaking.test_growth"]),
         Job("excerpts", [sys.executable, "-B", "-m", "benchmark.test_excerpts"]),
         Job("training", [sys.executable, "-B", "-m", "benchmark.test_training", str(programs)]),
         Job("compat", ["tools/compat", "check", *binaries]),
