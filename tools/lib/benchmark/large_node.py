@@ -115,9 +115,10 @@ def run_martlet(nodes: Nodes, keys: int, steps: Steps) -> None:
     steps.run("load one node", [first], load)
     first.kill()
     steps.run("restart after `kill -9`", [first], restart)
-    steps.run("join a second", [first, second], lambda: join(second))
-    steps.run("join a third", three, lambda: join(third))
-    for name, work in (("refill it", refill), ("the same under load", refill_under_load)):
+    steps.run("a second node joins", [first, second], lambda: join(second))
+    steps.run("a third joins", three, lambda: join(third))
+    refills = {"it is wiped and refilled": refill, "the same under load": refill_under_load}
+    for name, work in refills.items():
         wait_until_settled(three)
         data.wipe(third)
         steps.run(name, three, work)

@@ -118,6 +118,11 @@ PARTS = {
     "scale": Part(["--quick scale"], [Rows(SIZES)]),
     "proportion": Part(
         ["proportion"], [Rows(SIZES, rows=r"^(?!.*(: ms \||errors|exits|refused \| 0 \| 0))")]),
+    "large-node": Part(
+        ["large-node"],
+        [Rows({"step": "Step", "seconds": "Seconds", "CPU seconds": "CPU seconds",
+               "peak memory, MB": "Peak memory, MB", "disk, MB": "Disk, MB", "": ""},
+              rows="^(?!read every key)")]),
     "snapshots": Part(
         ["snapshots"],
         [Rows({"snapshots": "Snapshots", **same("p99, ms", "p99.9, ms"),
