@@ -17,12 +17,14 @@ public struct FeatureLevel: RawRepresentable, Hashable, Comparable, Sendable {
     public static let fifth = FeatureLevel(rawValue: 5)
     /// Release 0.5.0: `atomicity=majority`, and the cluster's default atomicity.
     public static let sixth = FeatureLevel(rawValue: 6)
+    /// Release 0.6.0.
+    public static let seventh = FeatureLevel(rawValue: 7)
 
     /// The lowest level at which this build runs. A cluster that is recorded at a lower one is
     /// served at this level, and its leader records that before any other change.
     public static let lowest = fifth
     /// The highest level that this build supports.
-    public static let highest = sixth
+    public static let highest = seventh
     public static let supported = lowest...highest
 
     public let rawValue: UInt8

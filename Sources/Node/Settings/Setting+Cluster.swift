@@ -97,7 +97,7 @@ extension Setting {
             cluster's value; `martletctl partitions` doubles it.
             """),
         Setting(
-            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...6)), default: "auto",
+            .cluster, "feature-level", \.featureLevel, Automatic(Count(1...7)), default: "auto",
             agreement: .founded,
             "the feature level of a new cluster",
             """

@@ -13,7 +13,7 @@ public enum FormatVersion {
     /// The version of a new directory.
     static let first: UInt32 = 1
     /// The highest version that this build opens.
-    public static let current: UInt32 = 6
+    public static let current: UInt32 = 7
     /// The first version whose SST files have partitioned indexes and filters.
     private static let partitioned: UInt32 = 6
     static let key = NodeFactKey.formatVersion
