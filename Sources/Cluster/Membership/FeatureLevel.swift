@@ -69,6 +69,7 @@ extension TopologyChange {
     /// The lowest cluster level at which this change may be proposed.
     public var requiredLevel: FeatureLevel {
         switch self {
+        case .setBound(let update) where update.inherits: .seventh
         case .retireIndex, .setAtomicity, .setKeyspace(_, _, _, _, .available, _),
             .setKeyspace(_, _, _, _, .majority, _):
             .sixth

@@ -6,7 +6,7 @@ public struct Keyspace: Hashable, Sendable {
     /// What an admin may say of its n.
     public enum Replicas: Hashable, Sendable {
         case number(Int)
-        /// The cluster's.
+        /// The enclosing keyspace's, or else the cluster's.
         case `default`
 
         public var number: Int? { if case .number(let n) = self { n } else { nil } }
@@ -15,7 +15,7 @@ public struct Keyspace: Hashable, Sendable {
     /// What an admin may say of its mode.
     public enum Mode: Hashable, Sendable {
         case mode(ConsistencyMode)
-        /// Each node's setting.
+        /// The enclosing keyspace's, or else each node's setting.
         case `default`
 
         public var mode: ConsistencyMode? { if case .mode(let mode) = self { mode } else { nil } }
@@ -63,6 +63,9 @@ public struct Keyspace: Hashable, Sendable {
     public internal(set) var atomicity: Atomicity?
     /// Nil for the cluster's default scope.
     public internal(set) var scope: Scope?
+    /// The `Value`s above that follow the enclosing keyspace. A keyspace from before feature level
+    /// 7 has none, until one is set to `DEFAULT`.
+    var inheritedBits: UInt16 = 0
 
     public init(
         prefix: [UInt8], quorums: Quorums = Quorums(), n: Int? = nil, mode: ConsistencyMode? = nil,

@@ -14,6 +14,8 @@ internal import MartletPlacement
 //                 8 atomicity                   1 strict; from level 6 on 2 majority, 3 available;
 //                                               in a change, 0 for the cluster's
 //                 9 scope                       1 local, 2 global; in a change, 0 for the default
+//                10 inherited (level 7)         a bit for each `Keyspace.Value` (2, big-endian);
+//                                               not in a change
 //
 // Only what a keyspace says something about has a field. They have no version of their own: what
 // contains them has. A later version of that may bring further tags. One that is not known is
@@ -28,7 +30,7 @@ extension Keyspaces {
                 quorums: keyspace.quorums, n: keyspace.n.map { .number($0) },
                 mode: keyspace.mode.map { .mode($0) },
                 atomicity: keyspace.atomicity.flatMap { .init(rawValue: $0.rawValue) },
-                scope: keyspace.scope.map { .scope($0) }
+                scope: keyspace.scope.map { .scope($0) }, inheritedBits: keyspace.inheritedBits
             ).encode(
                 into: &bytes)
         }
@@ -49,6 +51,7 @@ extension Keyspaces {
                     prefix: prefix, quorums: policy.quorums, n: policy.n?.number,
                     mode: policy.mode?.mode, atomicity: policy.atomicity?.atomicity,
                     scope: policy.scope?.scope))
+            all[all.count - 1].inheritedBits = policy.inheritedBits
         }
         self.init(ascending: all)
     }
@@ -61,6 +64,7 @@ struct Policy {
     var mode: Keyspace.Mode?
     var atomicity: Keyspace.AtomicitySetting?
     var scope: Keyspace.ScopeSetting?
+    var inheritedBits: UInt16 = 0
 }
 
 extension Policy {
@@ -68,6 +72,7 @@ extension Policy {
     private static let modeTag: UInt8 = 7
     private static let atomicityTag: UInt8 = 8
     private static let scopeTag: UInt8 = 9
+    private static let inheritedTag: UInt8 = 10
     /// By their codes.
     private static let modes: [Keyspace.Mode] = [
         .default, .mode(.ordered), .mode(.available), .mode(.linearizable),
@@ -78,8 +83,8 @@ extension Policy {
 
     func encode(into bytes: inout [UInt8]) {
         let fields = Quorums.Name.allCases.filter { quorums[$0] != nil }
-        let others = [n != nil, mode != nil, atomicity != nil, scope != nil].count { $0 }
-        bytes.appendVarint(UInt64(fields.count + others))
+        let others = [n != nil, mode != nil, atomicity != nil, scope != nil, inheritedBits != 0]
+        bytes.appendVarint(UInt64(fields.count + others.count { $0 }))
         for name in fields {
             guard let quorum = quorums[name] else { continue }
             bytes.append(name.rawValue)
@@ -89,15 +94,26 @@ extension Policy {
         if let code = mode.flatMap(Self.modes.firstIndex) { bytes += [Self.modeTag, UInt8(code)] }
         if let atomicity { bytes += [Self.atomicityTag, atomicity.atomicity?.code ?? 0] }
         if let scope { bytes += [Self.scopeTag, scope.scope?.rawValue ?? 0] }
+        if inheritedBits != 0 {
+            bytes.append(Self.inheritedTag)
+            bytes.appendBigEndian(inheritedBits)
+        }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         self.init()
         var previous: UInt8 = 0
-        for _ in 0..<(try reader.readCount(max: Quorums.Name.allCases.count + 4)) {
+        for _ in 0..<(try reader.readCount(max: Int(Self.inheritedTag))) {
             let tag = try reader.readByte()
             guard tag > previous else { throw .invalid("policy") }
             previous = tag
+            if tag == Self.inheritedTag {
+                inheritedBits = try reader.readBigEndian()
+                guard (1...Keyspace.allValues).contains(inheritedBits) else {
+                    throw .invalid("inherited values")
+                }
+                continue
+            }
             if tag == Self.scopeTag {
                 let code = try reader.readByte()
                 guard code == 0 || Scope(rawValue: code) != nil else { throw .invalid("scope") }

@@ -1,9 +1,9 @@
 public import MartletPlacement
 
 /// All keyspaces of a cluster. A key belongs to the one with the longest prefix that it begins
-/// with, and to none where there is no such prefix: policies of shorter prefixes do not add up.
+/// with, and to none where there is no such prefix.
 ///
-/// Invariant: `all` is ascending by prefix, without equal ones.
+/// Invariant: `all` is ascending by prefix, without equal ones, and has the inherited values.
 public struct Keyspaces: Hashable, Sendable {
     /// Bounds what a topology costs to send: with the longest prefixes, 70 kB of keyspaces. One for
     /// each of so many uses of a cluster is more than people keep apart.
@@ -18,6 +18,10 @@ public struct Keyspaces: Hashable, Sendable {
     init(ascending all: [Keyspace]) {
         self.all = all
         finder = PrefixIndex(ascending: all.map(\.prefix))
+        for index in all.indices {
+            let outer = enclosing(index).map { self.all[$0] }
+            self.all[index].inherit(from: outer)
+        }
     }
 
     /// Ascending.
@@ -62,6 +66,9 @@ public struct Keyspaces: Hashable, Sendable {
     /// The index in `all` of the key's keyspace.
     public func index(of key: [UInt8]) -> Int? { finder.index(of: key) }
 
+    /// The index of the nearest keyspace that encloses the one at `index`.
+    func enclosing(_ index: Int) -> Int? { finder.parents[index] < 0 ? nil : finder.parents[index] }
+
     private func firstIndex(notBefore prefix: [UInt8]) -> Int {
         all.firstIndex { !$0.prefix.lexicographicallyPrecedes(prefix) } ?? all.count
     }
@@ -69,17 +76,37 @@ public struct Keyspaces: Hashable, Sendable {
     // MARK: Changing
 
     /// Makes the keyspace, or changes what is named of it.
+    ///
+    /// - Parameter mayInherit: whether the cluster has feature level 7.
     mutating func set(
         _ prefix: [UInt8], _ quorums: Quorums, n: Keyspace.Replicas? = nil,
         mode: Keyspace.Mode? = nil, atomicity: Keyspace.AtomicitySetting? = nil,
-        scope: Keyspace.ScopeSetting? = nil
+        scope: Keyspace.ScopeSetting? = nil, mayInherit: Bool = true
     ) {
         var keyspace = self[prefix] ?? Keyspace(prefix: prefix)
+        if self[prefix] == nil, mayInherit { keyspace.inheritedBits = Keyspace.allValues }
+        func note(_ value: Keyspace.Value, isDefault: Bool?) {
+            if let isDefault { keyspace.set(value, isInherited: isDefault && mayInherit) }
+        }
+        for value in Keyspace.Value.allCases {
+            note(value, isDefault: value.quorum.flatMap { quorums[$0] }.map { $0 == .default })
+        }
+        note(.n, isDefault: n.map { $0 == .default })
+        note(.mode, isDefault: mode.map { $0 == .default })
+        note(.atomicity, isDefault: atomicity.map { $0 == .default })
+        note(.scope, isDefault: scope.map { $0 == .default })
         keyspace.set(quorums)
         if let n { keyspace.n = n.number }
         if let mode { keyspace.mode = mode.mode }
         if let atomicity { keyspace.atomicity = atomicity.atomicity }
         if let scope { keyspace.scope = scope.scope }
+        put(keyspace, at: prefix)
+    }
+
+    /// Does nothing unless the keyspace exists.
+    mutating func set(_ prefix: [UInt8], inheritsBound: Bool) {
+        var keyspace = self[prefix]
+        keyspace?.set(.bound, isInherited: inheritsBound)
         put(keyspace, at: prefix)
     }
 

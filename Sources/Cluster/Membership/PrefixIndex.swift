@@ -6,7 +6,7 @@ struct PrefixIndex: Hashable, Sendable {
     /// Ascending, without equal ones.
     let prefixes: [[UInt8]]
     /// By prefix: the index of the longest other one that it begins with, or -1.
-    private var parents: [Int] = []
+    private(set) var parents: [Int] = []
 
     init(ascending prefixes: [[UInt8]] = []) {
         invariant(

@@ -5,7 +5,7 @@ public import MartletPlacement
 //
 //     bounds:  count (varint), then each as an update that names both values
 //     update:  scope, size (varint; 0 unchanged, 1 no bound, else bytes + 1),
-//              policy (1; 0 unchanged, 1 none, 2 lru)
+//              policy (1; 0 unchanged, 1 none, 2 lru; from level 7 on 3 inherit)
 //     scope:   prefix (varint size and bytes); if that is empty, the database's number (1)
 
 /// A limit on the bytes of the live keys and values of a keyspace or a database, in one copy.
@@ -26,6 +26,8 @@ public struct SizeBound: Hashable, Sendable {
         /// 0 removes the bound.
         public var sizeMax: Int?
         public var evicts: Bool?
+        /// Whether a keyspace whose bound is removed counts towards the enclosing one's.
+        public var inherits = false
 
         public init(_ scope: Scope, sizeMax: Int? = nil, evicts: Bool? = nil) {
             (self.scope, self.sizeMax, self.evicts) = (scope, sizeMax, evicts)
@@ -50,6 +52,13 @@ extension Topology {
     /// In the order of their creation.
     public var bounds: [SizeBound] { usedBounds ?? [] }
 
+    /// The index in `bounds` of the bound that the keyspace at `index` has or inherits.
+    public func boundIndex(ofKeyspaceAt index: Int) -> Int? {
+        let keyspace = keyspaces.all[index]
+        return bounds.firstIndex { $0.scope == .keyspace(keyspace.prefix) }
+            ?? (keyspace.inherits(.bound) ? keyspaces.enclosing(index).flatMap(boundIndex) : nil)
+    }
+
     mutating func apply(_ update: SizeBound.Update) throws(TopologyRefusal) {
         let index = bounds.firstIndex { $0.scope == update.scope }
         guard let sizeMax = update.sizeMax ?? index.map({ bounds[$0].sizeMax }) else {
@@ -57,6 +66,7 @@ extension Topology {
         }
         guard sizeMax != 0 else {
             if let index { usedBounds?.remove(at: index) }
+            keyspaces.set(update.scope.prefix, inheritsBound: update.inherits)
             return
         }
         guard SizeBound.sizeRange.contains(sizeMax), exists(update.scope) else {
@@ -94,7 +104,7 @@ extension SizeBound.Update {
         bytes.appendSized(scope.prefix)
         if let database = scope.database { bytes.append(database.number) }
         bytes.appendVarint(sizeMax.map { UInt64(clamping: $0) + 1 } ?? 0)
-        bytes.append(evicts.map { $0 ? 2 : 1 } ?? 0)
+        bytes.append(inherits ? 3 : evicts.map { $0 ? 2 : 1 } ?? 0)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -105,12 +115,13 @@ extension SizeBound.Update {
             scope = .database(database)
         }
         let (size, policy) = (try reader.readVarint(), try reader.readByte())
-        guard size <= SizeBound.sizeRange.upperBound + 1, policy <= 2 else {
+        guard size <= SizeBound.sizeRange.upperBound + 1, policy <= 3 else {
             throw .invalid("size bound")
         }
         self.init(
-            scope, sizeMax: size == 0 ? nil : Int(size - 1), evicts: policy == 0 ? nil : policy == 2
-        )
+            scope, sizeMax: size == 0 ? nil : Int(size - 1),
+            evicts: (1...2).contains(policy) ? policy == 2 : nil)
+        inherits = policy == 3
     }
 }
 

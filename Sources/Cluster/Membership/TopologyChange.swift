@@ -126,7 +126,9 @@ extension Topology {
         if case .setKeyspace(let prefix, let quorums, let n, let mode, let atomicity, let scope) =
             change
         {
-            next.set(prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope)
+            next.set(
+                prefix, quorums, n: n, mode: mode, atomicity: atomicity, scope: scope,
+                mayInherit: featureLevel >= .seventh)
         }
         if case .unsetKeyspace(let prefix) = change { next.unset(prefix) }
         return next

@@ -138,7 +138,9 @@ extension AdminRouter {
             case ("evict", "lru"): update.evicts = true
             case ("evict", "none"), ("evict", "default"): update.evicts = false
             case ("evict", _): throw .refused("'evict' must be lru or none")
-            case ("size_max", "none"), ("size_max", "default"): update.sizeMax = 0
+            case ("size_max", "none"): update.sizeMax = 0
+            case ("size_max", "default"):
+                (update.sizeMax, update.inherits) = (0, scope.database == nil)
             case ("size_max", let size):
                 guard let bytes = Int(byteSize: size, in: SizeBound.sizeRange) else {
                     throw .refused("'size-max' must be a size from 1 to 1024tb, or none")

@@ -13,6 +13,8 @@ public struct KeyspaceReport: Sendable {
     public var mode = ConsistencyMode.ordered
     /// Ascending by prefix.
     public var keyspaces: [Keyspace]
+    /// By keyspace: the prefix of the size bound that it has or inherits.
+    public var boundPrefixes: [[UInt8]: [UInt8]] = [:]
     /// What the settings come to for keys with another n; nil: the same.
     public var settingsByN: (@Sendable (Int) -> QuorumReport)?
     /// Whether there is a plan: keys may not have their n yet.
@@ -42,7 +44,7 @@ public struct KeyspaceReport: Sendable {
     ///
     ///     {"epoch", "n", "settings": {"r", "w", "pr", "pw", "dw", "doubt", "mode"},
     ///      "keyspaces": [{"prefix", "prefix_hex", "r", "w", "pr", "pw", "dw", "n", "doubt",
-    ///                     "mode", "atomicity", "scope"}],
+    ///                     "mode", "atomicity", "scope", "inherits", "bound"}],
     ///      "moving", "linearizable_databases", "mode_change", "bounds": [`BoundReport`],
     ///      "default_atomicity", "default_scope", "scope_change",
     ///      "changes": [{"prefix", "prefix_hex", "database", "retention_seconds"}],
@@ -55,6 +57,8 @@ public struct KeyspaceReport: Sendable {
     /// `mode_change` is `draining`, `handoff`, `comparing` or null. `atomicity` is null for the
     /// default. `default_scope` is null in a cluster of one region, and a keyspace's `scope`
     /// where it is the default. `w` may be `"EACH"`. `scope_change` is as in `RegionReport`.
+    /// A keyspace has the values in effect. `inherits` names those that follow the enclosing
+    /// keyspace, and `bound` is the prefix of the size bound that its keys count towards, or null.
     /// A change policy for all keys has neither a prefix nor a database.
     public var json: JSON {
         let doubt = JSON.Member("doubt", settings.doubt(n: n).map(JSON.string) ?? .null)
@@ -94,6 +98,10 @@ public struct KeyspaceReport: Sendable {
         members.append(
             JSON.Member("atomicity", keyspace.atomicity.map { .string($0.rawValue) } ?? .null))
         members.append(JSON.Member("scope", keyspace.scope.map { .string($0.name) } ?? .null))
+        let inherited = Keyspace.Value.allCases.filter(keyspace.inherits)
+        members.append(JSON.Member("inherits", .array(inherited.map { .string($0.name) })))
+        members.append(
+            JSON.Member("bound", boundPrefixes[keyspace.prefix].map(JSON.readable) ?? .null))
         return .object(members)
     }
 

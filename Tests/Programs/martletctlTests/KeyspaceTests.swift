@@ -73,7 +73,7 @@ import Testing
         #expect(bare.outcome.output == "Keyspace 'x': all values follow each node's settings\n")
     }
 
-    @Test func `set names what a nested keyspace does not inherit`() {
+    @Test func `set names what an older nested keyspace does not inherit`() {
         let result = run(
             "set", "q:mail:", "r=1",
             reply: """
@@ -83,7 +83,7 @@ import Testing
         #expect(
             result.outcome.output.hasSuffix(
                 "Note: it does not inherit the values of 'q:': "
-                    + "add w=EACH atomicity=strict scope=global to keep them.\n"))
+                    + "add w=DEFAULT atomicity=DEFAULT scope=DEFAULT if it should.\n"))
     }
 
     @Test func `unset says that it is done`() {

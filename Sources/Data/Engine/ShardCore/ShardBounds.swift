@@ -8,8 +8,9 @@ internal import MartletRecords
 
 /// The cluster's size bounds, and which of them a key counts towards.
 ///
-/// A key has at most one: its keyspace's, or else its database's. A linearizable key is never in a
-/// bound that evicts, nor is a record of `DCALL ONCE`, whose command could then run twice.
+/// A key has at most one: the one that its keyspace has or inherits, or else its database's. A
+/// linearizable key is never in a bound that evicts, nor is a record of `DCALL ONCE`, whose command
+/// could then run twice.
 struct ShardBounds: Sendable {
     struct Entry: Sendable {
         let bound: SizeBound
@@ -38,21 +39,19 @@ struct ShardBounds: Sendable {
         let (bounds, former) = (topology.bounds, all)
         isUsed = topology.usedBounds != nil
         (keyspaces, linearizable) = (topology.keyspaces, topology.linearizable)
-        byKeyspace = keyspaces.prefixes.map { one in
-            bounds.firstIndex { $0.scope == .keyspace(one) }
-        }
+        byKeyspace = keyspaces.all.indices.map(topology.boundIndex)
         byDatabase = Database.allCases.map { one in
             bounds.firstIndex { $0.scope == .database(one) }
         }
-        all = bounds.map { bound in
-            let id = makeID(of: bound)
+        all = bounds.enumerated().map { index, bound in
+            let id = makeID(of: bound, at: index)
             return Entry(bound: bound, id: id, total: former.first { $0.id == id }?.total ?? 0)
         }
         return all.map { entry in former.firstIndex { $0.id == entry.id } }
     }
 
     /// A hash of the scope and of what takes keys out of it. On the wire: never change it.
-    private func makeID(of bound: SizeBound) -> UInt64 {
+    private func makeID(of bound: SizeBound, at index: Int) -> UInt64 {
         var bytes: [UInt8] = [bound.evicts ? 1 : 0, bound.scope.database?.number ?? .max]
         let isDatabase = bound.scope.database != nil
         bytes.appendSized(bound.evicts && !isDatabase ? linearizable.databases.map(\.number) : [])
@@ -63,7 +62,10 @@ struct ShardBounds: Sendable {
             if isExcluded { outer.append(keyspace.prefix) }
             guard outer.contains(where: { keyspace.prefix.starts(with: $0) }) else { continue }
             bytes.appendSized(keyspace.prefix)
-            bytes.append(isExcluded ? 1 : 0)
+            let inherits =
+                own == index && keyspace.prefix != bound.scope.prefix
+                && !(bound.evicts && keyspace.mode == .linearizable)
+            bytes.append(inherits ? 2 : isExcluded ? 1 : 0)
         }
         return xxh3(bytes)
     }

@@ -244,11 +244,9 @@ final class OnlineRestore {
     /// Its keyspace's, or else its database's. A linearizable key is in no cache.
     private func bound(of key: ObjectKey) -> SizeBound? {
         let topology = task.topology
-        let keyspace = topology.keyspaces.index(of: key.bytes).map {
-            SizeBound.Scope.keyspace(topology.keyspaces.prefixes[$0])
-        }
         let bound =
-            topology.bounds.first { $0.scope == keyspace }
+            topology.keyspaces.index(of: key.bytes).flatMap(topology.boundIndex)
+            .map { topology.bounds[$0] }
             ?? topology.bounds.first { $0.scope == .database(key.database) }
         let isLinearizable = topology.linearizable.contains(
             key.bytes, in: key.database, topology.keyspaces)

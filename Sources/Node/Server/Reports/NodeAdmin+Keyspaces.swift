@@ -22,6 +22,10 @@ extension NodeAdmin {
         report.modeChange = topology.linearizable.change?.stage
         report.changePolicies = topology.changeStream?.policies ?? []
         report.atomicity = topology.atomicity
+        for (index, prefix) in topology.keyspaces.prefixes.enumerated() {
+            report.boundPrefixes[prefix] =
+                topology.boundIndex(ofKeyspaceAt: index).map { topology.bounds[$0].scope.prefix }
+        }
         return report
     }
 

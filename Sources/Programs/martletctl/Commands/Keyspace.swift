@@ -14,11 +14,15 @@ extension Subcommand {
 
             A keyspace sets the quorums of all keys with its prefix: r and w, the replicas that must
             answer a read or store a write; pr and pw, how many of those must be primaries; dw, how
-            many must fsync a write. A value is a number, ONE, QUORUM (a majority), ALL, or DEFAULT
-            (the node's setting, which also applies to values never set). Only the longest matching
-            prefix applies. CONSISTENCY, DCALL, DGET and DPUT can still override it.
+            many must fsync a write. A value is a number, ONE, QUORUM (a majority), ALL, or DEFAULT.
+            CONSISTENCY, DCALL, DGET and DPUT can still override it.
 
-            n is the replication factor: 1 to 9, or DEFAULT for the cluster's. Changing it creates a
+            A key belongs to the keyspace with the longest matching prefix. Any value that a keyspace
+            does not set, or sets to DEFAULT, is inherited from the keyspace that encloses it, and
+            otherwise is the node's or the cluster's. 'keyspace list' shows inherited values in
+            parentheses.
+
+            n is the replication factor: 1 to 9, or DEFAULT. Changing it creates a
             plan that copies or drops keys online; 'martletctl transfers' shows the progress, and
             'abort' reverts it. QUORUM and ALL follow the current n. If set or unset leaves keys with
             fewer copies, it asks first on a terminal; with --plan it only shows what would move.
@@ -26,22 +30,23 @@ extension Subcommand {
             mode is ordered (linearizable while a majority of a key's primaries takes part),
             available (no locks: cheaper, but two racing SET NX may both succeed), linearizable
             (always; a minority refuses commands, and n and the quorums do not apply), or DEFAULT
-            for each node's 'consistency-mode'. Keys enter and leave linearizable mode online, and
+            (see the setting 'consistency-mode'). Keys enter and leave linearizable mode online, and
             'keyspace list' shows whether that is still in progress.
 
             atomicity says what an ordered key does while no majority of its primaries can be
             reached. majority refuses transactions and commands that depend on the value. strict
             also refuses GET and SET, and blocks that are too large to be atomic. available continues
-            as in available mode. DEFAULT is the cluster's, which the empty prefix '' sets.
+            as in available mode. The empty prefix '' sets the cluster's.
 
             scope matters with several regions: local (a command waits only for its own region),
-            global (quorums and locks span all regions), or DEFAULT for the cluster's ('martletctl
+            global (quorums and locks span all regions), or DEFAULT (see 'martletctl
             help region'). It changes online, like the mode. w=EACH waits for a majority in every
             region.
 
-            size-max bounds the keys and values of one copy, as in 10gb; none removes the bound.
-            With evict=lru the least recently used keys are evicted to fit it. With evict=none (the
-            default) it is a quota: above it, writes that add data get an OOM error.
+            size-max bounds the keys and values of one copy, as in 10gb. With evict=lru the least
+            recently used keys are evicted to fit it. With evict=none (the default) it is a quota:
+            above it, writes that add data get an OOM error. Nested keyspaces share the bound, unless
+            they have their own or size-max=none.
 
             changes journals the names of changed keys for DCHANGES, and says for how long, as in
             90s, 30m, 24h or 7d; none turns that off. It includes nested keyspaces, and the empty
@@ -93,11 +98,28 @@ private enum KeyspaceText {
         let names = names.filter { $0 != "scope" || hasScopes }
         var table = Table([("prefix", .left)] + names.map { ($0, .right) })
         for keyspace in keyspaces {
-            table.append(
-                [keyspace["prefix"]?.string ?? ""] + names.map { text(keyspace[$0]) ?? "-" })
+            let values = names.map { name in
+                text(keyspace[name]).map { inherits(name, keyspace) ? "(\($0))" : $0 } ?? "-"
+            }
+            table.append([keyspace["prefix"]?.string ?? ""] + values)
         }
-        let doubts = keyspaces.map { doubt(of: $0, "'\($0["prefix"]?.string ?? "")': ") }.joined()
-        return table.text + doubts + "All other keys use " + rest
+        let notes = keyspaces.map {
+            sharedBound(of: $0) + doubt(of: $0, "'\($0["prefix"]?.string ?? "")': ")
+        }
+        return table.text + notes.joined() + "All other keys use " + rest
+    }
+
+    private static func inherits(_ name: String, _ keyspace: JSON?) -> Bool {
+        keyspace?["inherits"]?.elements.contains(.string(name)) == true
+    }
+
+    private static func sharedBound(of keyspace: JSON?) -> String {
+        guard let prefix = keyspace?["prefix"]?.string, let outer = keyspace?["bound"]?.string,
+            outer != prefix
+        else { return "" }
+        return Table.printable(
+            "The keys of '\(prefix)' count towards the size bound of '\(outer)', unless it has "
+                + "size-max=none.") + "\n"
     }
 
     private static func defaultAtomicity(_ report: JSON) -> String {
@@ -185,14 +207,16 @@ private enum KeyspaceText {
         ) { report in
             let keyspace = report["keyspaces"]?.elements.first { $0["prefix"]?.string == prefix }
             var set = names.compactMap { name in
-                text(keyspace?[name]).map { "\(name) = \($0)" }
+                text(keyspace?[name]).map {
+                    "\(name) = \($0)" + (inherits(name, keyspace) ? " (inherited)" : "")
+                }
             }
             set += bound("prefix", .string(prefix), in: report)
             set += [ChangePolicyText.value(prefix: .string(prefix), in: report)].compactMap(\.self)
             return "Keyspace '\(Table.printable(prefix))': "
                 + (set.isEmpty ? "all values" : set.joined(separator: ", ") + "; other values")
                 + " follow each node's settings\n"
-                + nesting(of: prefix, in: report) + plan(report)
+                + sharedBound(of: keyspace) + nesting(of: prefix, in: report) + plan(report)
         }
     }
 
@@ -207,18 +231,18 @@ private enum KeyspaceText {
         }
     }
 
-    /// Names the values of an enclosing keyspace that no longer apply to these keys.
+    /// Names what a keyspace from before feature level 7 lacks of the enclosing one's values.
     private static func nesting(of prefix: String, in report: JSON) -> String {
         let enclosing = (report["keyspaces"]?.elements ?? [])
             .filter { prefix.utf8.starts(with: ($0["prefix"]?.string ?? "").utf8) }
         guard let inner = enclosing.last, let outer = enclosing.dropLast().last else { return "" }
-        let dropped = names.filter { text(inner[$0]) == nil }.compactMap { name in
-            text(outer[name]).map { "\(name)=\($0)" }
+        let dropped = names.filter {
+            text(inner[$0]) == nil && text(outer[$0]) != nil && !inherits($0, inner)
         }
         guard !dropped.isEmpty else { return "" }
         let name = Table.printable(outer["prefix"]?.string ?? "")
         return "Note: it does not inherit the values of '\(name)': "
-            + "add \(dropped.joined(separator: " ")) to keep them.\n"
+            + "add \(dropped.map { $0 + "=DEFAULT" }.joined(separator: " ")) if it should.\n"
     }
 
     static func unset(

@@ -78,13 +78,12 @@ extension Keyspaces {
         switch change {
         case .unsetKeyspace(let prefix): return self[prefix] == nil
         case .setKeyspace(let prefix, let wanted, let n, let mode, _, let scope):
-            guard let quorums = self[prefix]?.quorums, n == nil || n?.number == self[prefix]?.n,
-                mode == nil || mode?.mode == self[prefix]?.mode,
-                scope == nil || scope?.scope == self[prefix]?.scope
+            guard let own = self[prefix]?.own, n == nil || n?.number == own.n,
+                mode == nil || mode?.mode == own.mode, scope == nil || scope?.scope == own.scope
             else { return false }
             return Quorums.Name.allCases.allSatisfy { name in
                 guard let quorum = wanted[name] else { return true }
-                return quorums[name] == (quorum == .default ? nil : quorum)
+                return own.quorums[name] == (quorum == .default ? nil : quorum)
             }
         default: return false
         }

@@ -32,7 +32,7 @@ final class KeyspaceAdmins: Workload {
     private func isFollowed(_ keyspace: Keyspace) -> Bool {
         cluster.nodes.allSatisfy { node in
             (node.process?.shards ?? []).allSatisfy {
-                $0.topology.keyspaces[keyspace.prefix] == keyspace
+                $0.topology.keyspaces[keyspace.prefix]?.own == keyspace
             }
         }
     }

@@ -52,7 +52,9 @@ final class Caches: Routine {
         let keyspaces: [TopologyChange] = [cache, kept].map {
             .setKeyspace(prefix: Array($0.utf8), Quorums(), mode: .mode(mode))
         }
-        return keyspaces + [.setBound(bound)]
+        return keyspaces + [
+            .setBound(.init(.keyspace(Array(kept.utf8)), sizeMax: 0)), .setBound(bound),
+        ]
     }
 
     /// Creates the caches, after the finalization if the run upgrades. Returns whether they exist.
@@ -63,11 +65,13 @@ final class Caches: Routine {
             topologies.allSatisfy({ $0.linearizable.change == nil }),
             let node = cluster.members.filter(\.isRunning).randomElement(using: &random)
         else { return false }
-        pending.removeAll { change in
+        let doneCount = pending.prefix { change in
             topologies.allSatisfy {
                 (try? $0.applying(change, clusterIsEmpty: false))?.epoch == $0.epoch
             }
         }
+        .count
+        pending.removeFirst(doneCount)
         if cluster.timeNs >= proposedNs + Self.retryNs, !node.isPaused {
             proposedNs = cluster.timeNs
             for change in pending { cluster.governance.propose(change, at: node.index) }
