@@ -97,6 +97,8 @@ public struct MultiKeyPlan: Sendable {
 
     /// The options of `DCALL`, which apply to every request.
     public internal(set) var consistency: ConsistencyOverride?
+    /// The quorums of `DCALL`, also if the command applies them itself.
+    public internal(set) var namedQuorums: Quorums?
     private var command: any MultiKeyCommand
     private var repeated: RepeatedReads?
     /// Whether the requests in flight may write, and whether an earlier one has written.

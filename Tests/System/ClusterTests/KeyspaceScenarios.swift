@@ -22,6 +22,45 @@ extension ClusterScenarios.KeyspaceScenarios {
         }
     }
 
+    @Test func `a nested keyspace inherits the mode, and shares a quota`() throws {
+        let node = try Server.alone()
+        try node.order("keyspace", "set", "lock:", "mode=linearizable")
+        try node.order("keyspace", "set", "lock:mail:", "size-max=1mb")
+        #expect(try node.order("explain", "lock:mail:1").contains("mode = linearizable"))
+        try node.order("keyspace", "set", "tenant:", "size-max=1kb")
+        try node.order("keyspace", "set", "tenant:a:", "r=1")
+        try node.order("keyspace", "set", "tenant:free:", "size-max=none")
+        let value = String(repeating: "v", count: 2000)
+        try wait(for: "the quota to be full", within: .seconds(20)) {
+            try node.call("SET", "tenant:a:1", value).isError("OOM")
+        }
+        #expect(try node.call("SET", "tenant:free:1", value) == .ok)
+    }
+
+    @Test func `a client's quorum is met or refused, and WAIT counts only real replicas`() throws {
+        let cluster = try Cluster(nodes: 1)
+        #expect(try cluster[0].call("SET", "key", "1") == .ok)
+        #expect(try cluster[0].call("WAIT", "1", "0") == .integer(0))
+        for _ in 0..<2 { try cluster.add() }
+        try cluster.waitForRest()
+        try cluster[0].order("keyspace", "set", "two:", "n=2")
+        try cluster.waitForRest()
+        let client = try cluster[0].connect()
+        for command in [
+            "CONSISTENCY W 5", "DCALL W 4 DO SET key 2", "DCALL PW 4 DO MSET a 1 b 2",
+            "DGET key R 4", "DCALL DW 3 DO MSET key 2 two:1 2", "DCALL R 3 DO GET two:1",
+        ] {
+            let reply = try client.call(command.split(separator: " ").map(String.init))
+            #expect(reply.errorLine?.message.contains("has only") == true, "\(command): \(reply)")
+        }
+        #expect(try client.call("GET", "key") == .bulk("1"))
+        #expect(try !client.call("CONSISTENCY", "W", "3").isError)
+        #expect(try client.call("SET", "two:1", "1").isError("ERR"))
+        #expect(try client.call("GET", "two:1") == .null)
+        #expect(try client.call("DCALL", "W", "1", "DO", "SET", "key", "3") == .ok)
+        #expect(try client.call("WAIT", "2", "0") == .integer(0))
+    }
+
     @Test func `with two of three nodes dead a keyspace of r = w = 1 goes on, and no other key`()
         throws
     {

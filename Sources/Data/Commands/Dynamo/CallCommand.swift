@@ -1,3 +1,4 @@
+internal import MartletPlacement
 internal import MartletRESP
 
 /// Options for one command, for callers that share a connection.
@@ -18,6 +19,11 @@ enum CallCommand {
         guard let name = inner.first, Keyword(name) != "dcall" else { throw unfit }
         var command: CommandID?
         var plan: MultiKeyPlan
+        var quorums = options.consistency.quorums
+        func invocation(of plan: consuming MultiKeyPlan) -> Invocation {
+            plan.namedQuorums = quorums
+            return .plan(plan)
+        }
         switch Invocation.interpret(
             ArgumentList(inner, replySizeMax: arguments.replySizeMax), CommandTable.clientIndex,
             command: &command)
@@ -30,10 +36,11 @@ enum CallCommand {
         case .key(var request):
             request.consistency = options.consistency.overridden(
                 by: request.consistency ?? ConsistencyOverride())
+            quorums = request.consistency?.quorums ?? quorums
             if let seen = options.after, request.operation.engineOperation == .dynamoGet,
                 options.token == nil
             {
-                return .plan(MultiKeyPlan(CausalRead(request, after: seen)))
+                return invocation(of: MultiKeyPlan(CausalRead(request, after: seen)))
             }
             if options.after == nil, options.token == nil { return .key(request) }
             plan = MultiKeyPlan(SingleRequest(request: request))
@@ -41,11 +48,13 @@ enum CallCommand {
         guard options.after == nil else {
             throw CommandFailure("ERR AFTER is only valid with DGET, and cannot be used with ONCE")
         }
-        guard let token = options.token, let untilMs = options.untilMs else { return .plan(plan) }
+        guard let token = options.token, let untilMs = options.untilMs else {
+            return invocation(of: plan)
+        }
         guard plan.wait == nil else { throw CommandFailure("ERR ONCE takes no blocking command") }
         let call = try IdempotentCall(
             plan, arguments: inner, token: token, untilMs: untilMs, options.consistency)
-        return .plan(MultiKeyPlan(call))
+        return invocation(of: MultiKeyPlan(call))
     }
 }
 

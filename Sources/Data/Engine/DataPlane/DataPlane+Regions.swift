@@ -20,6 +20,7 @@ extension DataPlane {
     public mutating func locate(_ key: ObjectKey) -> KeyPlace {
         let replicas = context.routing.replicas(of: key)
         var place = KeyPlace()
+        place.primaryCount = replicas.primaries
         place.shard = context.routing.partitioning.shard(
             of: replicas.partition, among: context.settings.shards)
         guard !replicas.isHeldHere else { return place }

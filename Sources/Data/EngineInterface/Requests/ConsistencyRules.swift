@@ -180,7 +180,6 @@ public struct ConsistencyRules: Sendable {
     public func replicasOfWrites(_ wanted: ConsistencyOverride) -> Int {
         samples.reduce(Int.max) { least, key in
             let consistency = resolve(wanted, for: key)
-            guard isMoving else { return min(least, consistency.w) }
             let count = min(tiers.counts.count(of: key), replicas.lowerBound)
             return min(least, consistency.w, consistency.bounded(by: count).w)
         }

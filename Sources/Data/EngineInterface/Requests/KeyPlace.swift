@@ -6,6 +6,7 @@ public struct KeyPlace: Sendable {
     public var shard = 0
     /// Whether this node is one of its primaries.
     public var isHeldHere = true
+    public var primaryCount = 1
     /// Empty if it is.
     public var primaries: ArraySlice<NodeNumber> = []
     /// The first of them that serves. Nil unless a majority of several does.

@@ -1,6 +1,7 @@
 internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
+internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
 
@@ -101,8 +102,12 @@ struct ConnectionCommands: CommandHandler {
     /// keyspace.
     private func changeConsistency(_ arguments: [[UInt8]]) {
         do throws(CommandFailure) {
-            session.options.quorums.wanted = try ConsistencyOverride(
-                arguments: arguments, before: consistency)
+            let wanted = try ConsistencyOverride(arguments: arguments, before: consistency)
+            let count = desk.host.topology.placement.replicaCount
+            if let refusal = wanted.quorums.refusal(among: count, of: "cluster") {
+                return answer(refusal)
+            }
+            session.options.quorums.wanted = wanted
         } catch {
             return answer(.error(error.text))
         }

@@ -213,6 +213,9 @@ public final class ClientSession {
         if desk.isDraining || desk.isDeparting && usesData, drainRefuses(command) {
             return refuseForDrain()
         }
+        if let command, let refusal = refusalByQuorums(of: invocation) {
+            return reject(command, refusal)
+        }
         if transaction.queued != nil, TransactionCommands(session: self).enqueue(invocation) {
             return
         }

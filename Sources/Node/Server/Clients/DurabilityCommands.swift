@@ -53,7 +53,7 @@ struct DurabilityCommands: NodeCommandHandler {
     /// one of which stands for Redis' master.
     private func countReplicas(_ arguments: [[UInt8]]) {
         guard numbers(arguments) != nil else { return }
-        answer(.integer(Int64(desk.rules.replicasOfWrites(consistency) - 1)))
+        answer(.integer(Int64(max(0, session.replicasOfWrites - 1))))
     }
 
     /// Any member that has not synced may be one of those w.
@@ -68,7 +68,7 @@ struct DurabilityCommands: NodeCommandHandler {
         let (sequence, memberCount) = (deferReply(), desk.host.topology.members.count)
         NodeRequest.sync.broadcast(from: desk, node) { replies in
             let unsynced = max(0, memberCount - replies.count { $0 == .ok })
-            let copies = Int64(max(0, desk.rules.replicasOfWrites(consistency) - unsynced))
+            let copies = Int64(max(0, session.replicasOfWrites - unsynced))
             complete(sequence, .array([.integer(min(copies, 1)), .integer(max(copies - 1, 0))]))
         }
     }
