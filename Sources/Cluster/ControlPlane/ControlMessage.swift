@@ -35,7 +35,7 @@ internal import MartletPlacement
 ///     23 level request     varint round, u8 feature level
 ///     24 announcement      varint round, build (NodeBuild.swift)
 ///     30 obstacles         what holds a plan back (see MoveObstacle.swift)
-///     40, 41               taken by the server's `DrainSignal`
+///     40 to 43             taken by `DrainSignal`, `ShardNotice` and `RunSequences`
 ///     50 statistics        see `StatisticsMessage`
 ///     60 join at a site    as 1, with a change in place of the description, which has no site
 public enum ControlMessage: Sendable, Equatable {

@@ -32,6 +32,8 @@ public import MartletPlacement
 //     key "peer-life" 16 bytes  the runs of the node with this identifier, and of this node, that
 //                           were last connected (u64 each, big endian)
 //     key "past-lives"      the latest runs of this node that the directory accounts for (the same)
+//     key "run-ends"        the sequence numbers at which those runs ended (`RunSequences`)
+//     key "peer-sequences"  from feature level 7 on, those that the other members have reached
 //     key "recount" u8      present: blocks of the family with this id were given up, and the next
 //                           start counts its hint accounts or trees anew
 //     key "promise"         epoch and attempt (u64 each, big endian) of a change of an empty
@@ -71,6 +73,10 @@ public enum NodeFactKey {
     public static let pastLives = Array("past-lives".utf8)
     /// A node's identifier follows.
     public static let peerLives = Array("peer-life".utf8)
+    /// The sequence numbers at which this node's runs have ended.
+    public static let runEnds = Array("run-ends".utf8)
+    /// Those that the other members have reached.
+    public static let peerSequences = Array("peer-sequences".utf8)
 
     public static func recount(_ family: Family) -> [UInt8] {
         Array("recount".utf8) + [UInt8(family.rawValue)]

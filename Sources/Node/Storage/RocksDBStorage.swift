@@ -31,6 +31,12 @@ public final class RocksDBStorage: StorageEngine {
     /// `endRecovery`.
     public let isRecovered: Bool
 
+    /// The number of changes that the database had when it was opened.
+    public let openedSequence: UInt64
+    /// How many of them are synced.
+    public var durableSequence: UInt64 { syncedSequence.load(ordering: .relaxed) }
+    private let syncedSequence = Atomic<UInt64>(0)
+
     let handles: RocksDBHandles
     /// Tables in which a damaged block was met, and that were not looked into since.
     let suspectedTables = Mutex<Set<String>>([])
@@ -88,6 +94,7 @@ public final class RocksDBStorage: StorageEngine {
             try DataDirectory.remove(options.directory + "/" + name)
         }
         handles = try RocksDBHandles(options, compacts: !isRecovered)
+        openedSequence = handles.latestSequence
         let remembered = try handles.read(DirectoryWitness.key, from: .meta, mayBlock: true)
         if case .found(let bytes) = remembered {
             let stored = DirectoryStamp(decoding: bytes)
@@ -280,7 +287,9 @@ public final class RocksDBStorage: StorageEngine {
 
     public func sync() throws(StorageError) {
         checkOpen()
+        let sequence = handles.latestSequence
         try handles.sync()
+        syncedSequence.max(sequence, ordering: .relaxed)
         try mark.noteIfDue()
     }
 

@@ -13,8 +13,10 @@ internal import MartletHashing
 //            u64  its wall clock in ms since 1970 (little endian)
 //            u64  the clock that it takes for the members' common one, the same way
 //            …    messages, one after the other, to the end (PeerMessage)
+//            u64  in version 4 only: the sender's durable sequence number (little endian)
 //
 // Version 2 put the sender's patience into writes and checks. Version 3 put clocks into frames.
+// Version 4 is used from feature level 7 on; the handshake stays at version 3.
 //
 // A frame carries all that one pass of a loop has for one peer: one checksum, one system call.
 // The receiver of a version it does not know closes the connection with a message in its log; a
@@ -45,6 +47,8 @@ public struct PeerFrameHeader: Sendable, Equatable {
     /// come so far serves none of them.
     public var fence: UInt64
     public var clocks: PeerClocks
+    /// How many changes the sender's disk is certain to have: see `RunSequences`. 0 says nothing.
+    public var durableSequence: UInt64 = 0
 
     public init(epoch: UInt64, fence: UInt64 = 0, clocks: PeerClocks = PeerClocks()) {
         self.epoch = epoch
@@ -72,6 +76,7 @@ public struct PeerClocks: Sendable, Equatable {
 /// Puts messages into frames.
 public struct PeerFrameWriter: Sendable {
     public static let protocolVersion: UInt8 = 3
+    static let sequencedVersion: UInt8 = 4
     static let prefixSize = 4 + 8
     static let headerSize = prefixSize + 1 + 5 * 8
 
@@ -118,8 +123,10 @@ public struct PeerFrameWriter: Sendable {
         invariant(!bytes.isEmpty, "a frame holds at least one message")
         let (epoch, fence) = (view?.epoch ?? header.epoch, view?.fence ?? header.fence)
         view = nil
+        let isSequenced = header.durableSequence != 0
+        if isSequenced { bytes.appendLittleEndian(header.durableSequence) }
         var span = bytes.mutableSpan
-        span[Self.prefixSize] = Self.protocolVersion
+        span[Self.prefixSize] = isSequenced ? Self.sequencedVersion : Self.protocolVersion
         Self.store(epoch, at: Self.prefixSize + 1, in: &span)
         Self.store(fence, at: Self.prefixSize + 9, in: &span)
         Self.store(header.clocks.monotonicNs, at: Self.prefixSize + 17, in: &span)

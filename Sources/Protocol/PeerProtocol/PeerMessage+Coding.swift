@@ -508,13 +508,17 @@ extension ByteReader {
 
 /// Reads the messages of one frame's payload, in order.
 public struct PeerPayloadReader: Sendable {
-    public let header: PeerFrameHeader
+    public private(set) var header: PeerFrameHeader
     private var reader: ByteReader
 
     public init(_ payload: [UInt8]) throws(DecodingError) {
-        var reader = ByteReader(payload)
+        let isSequenced = payload.count > 8 && payload[0] == PeerFrameWriter.sequencedVersion
+        let end = payload.count - (isSequenced ? 8 : 0)
+        var reader = ByteReader(payload, in: 0..<end)
         let version = try reader.readByte()
-        guard version == PeerFrameWriter.protocolVersion else { throw .unknownVersion(version) }
+        guard isSequenced || version == PeerFrameWriter.protocolVersion else {
+            throw .unknownVersion(version)
+        }
         let epoch: UInt64 = try reader.readLittleEndian()
         let fence: UInt64 = try reader.readLittleEndian()
         let monotonicNs: UInt64 = try reader.readLittleEndian()
@@ -524,6 +528,9 @@ public struct PeerPayloadReader: Sendable {
             epoch: epoch, fence: fence,
             clocks: PeerClocks(monotonicNs: monotonicNs, wallMs: wallMs, commonMs: commonMs))
         self.reader = reader
+        guard isSequenced else { return }
+        var trailer = ByteReader(payload, in: end..<payload.count)
+        header.durableSequence = try trailer.readLittleEndian()
     }
 
     /// The next message, or nil at the end.

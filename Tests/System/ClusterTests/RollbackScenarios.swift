@@ -140,6 +140,28 @@ extension ClusterScenarios.RollbackScenarios {
         try expect("new", whileVerifying: node)
     }
 
+    /// The member that knows better has restarted too, and the third has missed the writes.
+    @Test func `files that were rolled back within a run are noticed`() throws {
+        let cluster = try Cluster(nodes: 3, ["wal-sync": "always"])
+        let node = cluster[2]
+        try write("old", at: node, w: "ALL")
+        try cluster[1].stop()
+        node.pause()
+        let snapshot = try node.copyDirectory()
+        node.resume()
+        try write("new", at: cluster[0])
+        node.kill()
+        try cluster[0].restart()
+        try node.rollBackDirectory(to: snapshot)
+        try node.start()
+        try wait(for: "the other to notice", within: .seconds(20)) {
+            node.log.contains("rolled back to an earlier state;")
+        }
+        #expect(!node.log.contains(Self.warning))
+        try cluster[1].start()
+        try expect("new", whileVerifying: node)
+    }
+
     @Test func `backups of all members do not start beside the live cluster`() throws {
         let cluster = try Cluster(nodes: 3)
         let folder = try TemporaryFolder()

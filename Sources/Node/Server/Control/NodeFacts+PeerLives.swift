@@ -1,5 +1,6 @@
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletRecords
 internal import MartletStorage
 
@@ -44,6 +45,40 @@ extension NodeFacts {
 
     func store(pastLives: [UInt64]) throws(StorageError) {
         try store(pastLives, at: NodeFactKey.pastLives)
+    }
+
+    func runEnds() throws(StorageError) -> RunSequences {
+        try decode(NodeFactKey.runEnds, RunSequences.init(from:)) ?? RunSequences()
+    }
+
+    func store(runEnds: RunSequences) throws(StorageError) {
+        try put(NodeFactKey.runEnds, runEnds.encoded)
+    }
+
+    /// The record has each node's ID (16), and its `RunSequences` after their size (varint).
+    func sequences(of members: [Member]) throws(StorageError) -> [UniqueID: RunSequences] {
+        try decode(NodeFactKey.peerSequences) { reader throws(DecodingError) in
+            var all: [UniqueID: RunSequences] = [:]
+            while !reader.isAtEnd {
+                let id = try UniqueID(from: &reader)
+                var runs = ByteReader(try reader.readSized())
+                if members.contains(where: { $0.id == id }) { all[id] = try .init(from: &runs) }
+            }
+            return all
+        } ?? [:]
+    }
+
+    /// Without a sync: that would advance this node's own number, which the others would store in
+    /// turn, without end.
+    func store(sequences: [UniqueID: RunSequences]) throws(StorageError) {
+        var value: [UInt8] = []
+        for (id, runs) in sequences {
+            id.encode(into: &value)
+            value.appendSized(runs.encoded)
+        }
+        var batch = WriteBatch()
+        batch.put(NodeFactKey.peerSequences, value, in: .meta)
+        _ = try storage.write(batch, mayStall: true)
     }
 
     private func store(_ lives: [UInt64], at key: [UInt8]) throws(StorageError) {

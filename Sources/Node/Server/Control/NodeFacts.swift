@@ -273,7 +273,7 @@ struct NodeFacts: Sendable {
         try put(key, bytes)
     }
 
-    private func put(_ key: [UInt8], _ bytes: [UInt8]) throws(StorageError) {
+    func put(_ key: [UInt8], _ bytes: [UInt8]) throws(StorageError) {
         var batch = WriteBatch()
         batch.put(key, bytes, in: .meta)
         try write(batch)
@@ -286,7 +286,7 @@ struct NodeFacts: Sendable {
         try storage.sync()
     }
 
-    private func decode<Value>(
+    func decode<Value>(
         _ key: [UInt8], _ decode: (inout ByteReader) throws(DecodingError) -> Value
     ) throws(StorageError) -> Value? {
         guard case .found(let bytes) = try storage.read(key, from: .meta, mayBlock: true) else {

@@ -515,7 +515,11 @@ final class Shard {
         let clocks = PeerClocks(
             monotonicNs: own.monotonicNs, wallMs: own.wallMs,
             commonMs: services.clock.isShared ? now.wallMs : 0)
-        peers.flush(PeerFrameHeader(epoch: topology.epoch, clocks: clocks))
+        var header = PeerFrameHeader(epoch: topology.epoch, clocks: clocks)
+        if topology.featureLevel >= .seventh {
+            header.durableSequence = services.database.durableSequence
+        }
+        peers.flush(header)
         if let deferralTimer, peers.hasDeferred != deferralTimer.isSet {
             if peers.hasDeferred { deferralTimer.set(afterMs: 1) } else { deferralTimer.cancel() }
         }
@@ -731,9 +735,17 @@ final class Shard {
         for number in numbers { deliver(.reply(number, reply, after: .none)) }
     }
 
+    /// If all nodes crash together, a rollback by less than this can go unnoticed.
+    private static let sequencesPeriodNs: UInt64 = 50_000_000
+    private var sequencesDueNs: UInt64 = 0
+
     private func ticked() {
         noteSpace()
         peers.ticked()
+        if index == 0, loop.now.monotonicNs >= sequencesDueNs {
+            sequencesDueNs = loop.now.monotonicNs + Self.sequencesPeriodNs
+            services.storeSequences()
+        }
         tickDataPlane()
         clients.ticked()
         noteGaps()

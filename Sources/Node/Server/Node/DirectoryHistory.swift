@@ -2,6 +2,7 @@ internal import MartletConsensus
 internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
+internal import MartletPeerProtocol
 internal import MartletPlatform
 internal import MartletStorage
 
@@ -23,6 +24,9 @@ struct DirectoryHistory {
     let meetings: [UniqueID: PeerLives.Meeting]
     /// The latest runs that the directory accounts for, `previousLife` included.
     let pastLives: [UInt64]
+    /// Where those runs have ended, and how far the other members are known to have come.
+    let runEnds: RunSequences
+    let peerSequences: [UniqueID: RunSequences]
     /// The number of this run, and its trust horizon: see `Life`.
     let life: UInt64
     /// The number of the run before, as far as the directory knows.
@@ -73,6 +77,12 @@ struct DirectoryHistory {
         try ceiling.renew(facts, wallMs: now.wallMs)
         pastLives = try (facts.pastLives() + [previousLife]).suffix(PeerLives.pastLivesMax)
         try facts.store(pastLives: pastLives)
+        var ends = try facts.runEnds()
+        if let rocks, ends[previousLife] == nil {
+            ends.raise(previousLife, to: rocks.openedSequence, countMax: PeerLives.pastLivesMax)
+            try facts.store(runEnds: ends)
+        }
+        (runEnds, peerSequences) = (ends, try facts.sequences(of: topology?.members ?? []))
         try facts.store(life: life)
         try rocks?.renewWitness()
     }

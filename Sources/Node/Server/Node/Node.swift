@@ -447,6 +447,8 @@ public final class Node {
         services.committer.shutdown()
         services.access.audit.close()
         services.workers.shutdown()
+        services.storeSequences()
+        services.sequenceWriter.shutdown()
         services.scriptWriter.shutdown()
         services.backgroundWorkers.shutdown()
         services.jobWorkers.shutdown()

@@ -76,6 +76,22 @@ extension NodeServices: PeerServices {
     /// dots may be forgotten.
     func noteForgotten(_ life: UInt64, by id: UniqueID, _ now: Now) {
         guard let own = lives.forgot(life, by: id, wallMs: now.wallMs) else { return }
+        becomeUnverified(as: own, lost: [])
+    }
+
+    func accounts(for seen: RunSequences, by id: UniqueID, _ now: Now) -> Bool {
+        if let latest = seen.all.last, lives.isMissing(latest.life, wallMs: now.wallMs) {
+            noteForgotten(latest.life, by: id, now)
+            return false
+        }
+        let lost = rollbacks.lost(of: seen, life: lives.life, durable: database.durableSequence)
+        guard let latest = lost.last else { return true }
+        becomeUnverified(as: lives.abandon(latest.life, wallMs: now.wallMs), lost: lost)
+        return false
+    }
+
+    /// - Parameter own: the number of this run from now on.
+    private func becomeUnverified(as own: UInt64, lost: [RunSequences.Run]) {
         epochCeiling.note(reachedMs: own)
         for mailbox in mailboxes {
             mailbox.send(
@@ -91,8 +107,22 @@ extension NodeServices: PeerServices {
                 try rollBack()
                 try facts.store(pastLives: lives.pastLives)
                 try facts.store(life: own)
+                if !lost.isEmpty { try facts.store(runEnds: rollbacks.account(for: lost)) }
             } catch {
                 fail("failed to store this node's incarnation: \(error)")
+            }
+        }
+    }
+
+    /// Stores how far the other members have come, if that has changed.
+    func storeSequences() {
+        guard rollbacks.hasUnstored else { return }
+        _ = sequenceWriter.submit { [self] in
+            guard let sequences = rollbacks.takeUnstored() else { return }
+            do throws(StorageError) {
+                try NodeFacts(storage: storage).store(sequences: sequences)
+            } catch {
+                log.warn("failed to store the members' progress", ["reason": .describing(error)])
             }
         }
     }

@@ -88,6 +88,9 @@ final class NodeServices: Sendable {
     private let partitioning: Partitioning
 
     let lives: PeerLives
+    let rollbacks: RollbackWatch
+    /// One thread, so that a later state is stored later.
+    let sequenceWriter = WorkerPool(name: "sequences", threads: 1, queueMax: 1)
     let founding: Founding
 
     /// What actor epochs may reach to without another record on the disk; see `EpochCeiling`.
@@ -125,6 +128,7 @@ final class NodeServices: Sendable {
         lives = PeerLives(
             life: past.life, previousLife: past.previousLife, pastLives: past.pastLives,
             meetings: past.meetings)
+        rollbacks = RollbackWatch(ownEnds: past.runEnds, peers: past.peerSequences)
         founding = Founding(isAsked: configuration.current.isFounding)
         reachability = Reachability(
             shards: hosts.count, topology: topology, founding: founding)

@@ -52,6 +52,7 @@ final class PeerConnection: StreamHandler {
     private var ownLife: UInt64 = 0
     /// False once a message has been served under `id`.
     private var mayMove = true
+    private var heardSequence: UInt64 = 0
     private var transitDelay = TransitDelay()
     /// The feature levels that the other side supports.
     private var levels = FeatureLevel.supported
@@ -319,6 +320,7 @@ final class PeerConnection: StreamHandler {
             // epochs make this node fetch the newer one.
             state = .member(hello.number)
             reader.sizeMax = PeerFrameReader.payloadSizeMax
+            stream.write(services.rollbacks.sequences(of: hello.nodeID).frame)
             // Its requests may have to wait until this node has asked it something in turn.
             // And if it speaks TLS now, this node's links to it can be encrypted too.
             if !host.isLinked(to: hello.number) || stream.isEncrypted {
@@ -354,6 +356,10 @@ final class PeerConnection: StreamHandler {
             // For the whole frame: an unowned reference is counted at each use.
             let host = host
             if let node { host.hear(messages.header, from: node) }
+            if messages.header.durableSequence > heardSequence, let run {
+                heardSequence = messages.header.durableSequence
+                services.rollbacks.hear(heardSequence, from: run.id, life: run.life)
+            }
             let channel = output.channel
             // The WAN's delay says nothing about this node. Not every frame has a time.
             if channel == nil, case let sentNs = messages.header.clocks.monotonicNs, sentNs > 0 {
@@ -383,6 +389,10 @@ final class PeerConnection: StreamHandler {
             drainSignal = .confirmation
         } else if let node, let notice = ShardNotice(bytes) {
             move(to: notice.counterpart(among: services.shardCount), node)
+        } else if let run, let seen = RunSequences(control: bytes) {
+            if !services.accounts(for: seen, by: run.id, host.loop.now) {
+                drop(PeerLink.rolledBack)
+            }
         } else {
             services.receiveControl(bytes, from: node, on: id)
         }

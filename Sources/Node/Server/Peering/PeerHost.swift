@@ -51,6 +51,7 @@ protocol PeerServices: AnyObject, Sendable {
     var log: Log { get }
     var nodeID: UniqueID { get }
     var lives: PeerLives { get }
+    var rollbacks: RollbackWatch { get }
     var founding: Founding { get }
     var addresses: PeerAddresses { get }
     var tls: NodeTLS { get }
@@ -70,6 +71,9 @@ protocol PeerServices: AnyObject, Sendable {
     func noteLink(to id: UniqueID, life: UInt64, at address: String)
     /// A member remembers a later run of this node than the hello named.
     func noteForgotten(_ life: UInt64, by id: UniqueID, _ now: Now)
+    /// Returns false if a member has seen more of this node than its files have. Nothing may then
+    /// be exchanged with it until this node is unverified.
+    func accounts(for seen: RunSequences, by id: UniqueID, _ now: Now) -> Bool
     /// Something was learnt about where the member is: all loops try there at once.
     func look(for node: NodeNumber)
     /// Has the loop of `shard` continue a member's connection.

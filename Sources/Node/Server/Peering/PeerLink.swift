@@ -53,6 +53,8 @@ final class PeerLink: StreamHandler {
     /// it again.
     private static let controlBytesMax = 16 << 20
 
+    static let rolledBack = "this node's data directory was rolled back to an earlier state"
+
     let node: NodeNumber
     private let nodeID: UniqueID
     private var address: String
@@ -66,6 +68,7 @@ final class PeerLink: StreamHandler {
     private var hello: PeerHandshake.Hello?
     /// The run of the other side that this is connected to.
     private var life: UInt64 = 0
+    private var heardSequence: UInt64 = 0
     /// The feature levels that this run supports.
     private var levels = FeatureLevel.supported
     private var pauseMs = PeerLink.pauseMsMin
@@ -372,7 +375,7 @@ final class PeerLink: StreamHandler {
         case .forgotten(let life, let code):
             guard isProven(code, hello, life: life, nil) else { return }
             services.noteForgotten(life, by: nodeID, host.loop.now)
-            return drop("this node's data directory was rolled back to an earlier state")
+            return drop(Self.rolledBack)
         case .welcome(let welcome):
             guard let proof = secrets.proof(for: welcome, to: hello) else {
                 return drop(ClusterSecrets.mismatch, isRunning: true)
@@ -389,7 +392,7 @@ final class PeerLink: StreamHandler {
             guard !switchover.isGreeting || welcome.life == life else {
                 return drop("the node has restarted")
             }
-            life = welcome.life
+            (life, heardSequence) = (welcome.life, 0)
             stream.write(PeerHandshake.frame(.proof(proof)))
             // One of another cluster should know, too, whose address it has.
             if isOther {
@@ -401,6 +404,7 @@ final class PeerLink: StreamHandler {
             if purpose == .requests, services.shardCount > 1 {
                 stream.write(ShardNotice(shard: host.index, of: services.shardCount).frame)
             }
+            stream.write(services.rollbacks.sequences(of: nodeID).frame)
             if switchover.isGreeting { return finishSwitch() }
             becomeReady(stream, clockNs: welcome.monotonicNs)
             if purpose == .control {
@@ -483,12 +487,21 @@ final class PeerLink: StreamHandler {
             let host = host
             host.hear(messages.header, from: node)
             hear(clockNs: messages.header.clocks.monotonicNs)
+            if messages.header.durableSequence > heardSequence {
+                heardSequence = messages.header.durableSequence
+                services.rollbacks.hear(heardSequence, from: nodeID, life: life)
+            }
             while let message = try messages.next() {
                 if message.answeredID != nil {
                     backlog.noteAnswered()
                 } else if case .control(let bytes) = message, DrainSignal(bytes) == .notice {
                     noteDrain()
                     continue
+                } else if case .control(let bytes) = message,
+                    let seen = RunSequences(control: bytes)
+                {
+                    if services.accounts(for: seen, by: nodeID, host.loop.now) { continue }
+                    return drop(Self.rolledBack)
                 } else if case .epochTold(Self.heartbeatID, _) = message {
                     continue
                 }

@@ -77,6 +77,16 @@ final class PeerLives: Sendable {
         var linkCount = 0
         /// Since when members take this node for a copy, and when one did last.
         var takenForCopy: (sinceNs: UInt64, lastNs: UInt64)?
+
+        mutating func abandon(_ lost: UInt64, wallMs: UInt64) -> UInt64 {
+            if !pastLives.contains(lost) { pastLives = pastLives.suffix(pastLivesMax - 1) + [lost] }
+            previousLife = max(previousLife, lost)
+            if life <= lost {
+                var random = SeededRandom.fromSystem()
+                life = Incarnation.begin(wallMs: wallMs, usedMs: lost, using: &random)
+            }
+            return life
+        }
     }
 
     /// A connection to a process that has ended may take a moment to break.
@@ -187,14 +197,18 @@ final class PeerLives: Sendable {
                 return nil
             }
             state.peers[id, default: Peer()].ownLife = life
-            guard !state.pastLives.contains(life) else { return nil }
-            state.pastLives = state.pastLives.suffix(Self.pastLivesMax - 1) + [life]
-            state.previousLife = max(state.previousLife, life)
-            if state.life <= life {
-                var random = SeededRandom.fromSystem()
-                state.life = Incarnation.begin(wallMs: wallMs, usedMs: life, using: &random)
-            }
-            return state.life
+            return state.pastLives.contains(life) ? nil : state.abandon(life, wallMs: wallMs)
         }
+    }
+
+    /// Whether that run of this node is later than all that the directory knows of.
+    func isMissing(_ life: UInt64, wallMs: UInt64) -> Bool {
+        state.withLock { life > $0.previousLife && life != $0.life }
+            && Incarnation.isPlausible(life, wallMs: wallMs)
+    }
+
+    /// A part of that run is lost. Returns the number of this run from now on.
+    func abandon(_ life: UInt64, wallMs: UInt64) -> UInt64 {
+        state.withLock { $0.abandon(life, wallMs: wallMs) }
     }
 }
