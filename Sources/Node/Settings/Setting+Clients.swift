@@ -72,8 +72,9 @@ extension Setting {
             default: "64mb", isChangeable: true,
             "maximum unread reply bytes per client",
             """
-            A client that reads too slowly is disconnected above this limit. It must exceed
-            'value-max', so that the largest value can be read.
+            A client's commands wait while it has unread replies, and it is disconnected if it then
+            reads nothing for a minute. A subscriber or monitor is disconnected as soon as its unread
+            messages exceed this limit. It must exceed 'value-max'.
             """),
         Setting(
             .clients, "client-memory", \.clientMemoryBytesMax, ByteSize(16 << 20...16 << 40),
@@ -81,8 +82,9 @@ extension Setting {
             "memory limit for the buffers of all clients together",
             """
             Counts partly received commands, commands in flight and unsent replies. Above the limit
-            the clients that use the most are disconnected. It must be at least 'command-max' and
-            'client-output-limit'.
+            pipelines slow down, and the clients that use the most are disconnected. Clients that are
+            reading their replies are spared up to four times the limit. It must be at least
+            'command-max' and 'client-output-limit'.
             """),
         Setting(
             .clients, "script-time-limit-ms", \.scriptTimeLimitMs,

@@ -113,7 +113,29 @@ import Testing
         }
     }
 
-    @Test func `a client over its output limit is aborted`() throws {
+    @Test func `replies over the output limit wait for a client that reads`() throws {
+        try SessionHarness.run { node in
+            var settings = node.desk.configuration
+            (settings.clientOutputBytesMax, settings.clientMemoryBytesMax) = (1 << 20, 1 << 20)
+            node.desk.configure(settings)
+            let client = node.connect()
+            node.send(Array(repeating: "PING", count: 64), from: client)
+            _ = client.stream.takeLines()
+            client.stream.isClientReading = false
+            node.send((0..<20).map { "GETDEL k\($0)" }, from: client)
+            let value = Reply.bulk(Array(repeating: 1, count: 100_000))
+            for key in node.requestedKeys { try node.answer(key, value) }
+            #expect(client.stream.queuedBytes < 400_000)
+            client.stream.isClientReading = true
+            node.settle()
+            #expect(client.stream.takeLines().count == 40)
+            #expect(client.session.state.isOpen && node.desk.totals.bufferedBytes < 4096)
+        }
+    }
+
+    @Test func `a client over its output limit is aborted once it has read nothing for a minute`()
+        throws
+    {
         try SessionHarness.run { node in
             var settings = node.desk.configuration
             (settings.valueBytesMax, settings.clientOutputBytesMax) = (64 << 10, 1 << 20)
@@ -122,6 +144,10 @@ import Testing
             client.stream.isClientReading = false
             node.send(["GET a"], from: client)
             try node.answer("a", .bulk(Array(repeating: 0, count: 1 << 20)))
+            for _ in 0..<59 { node.desk.secondPassed() }
+            #expect(client.session.state.isOpen)
+            for _ in 0..<2 { node.desk.secondPassed() }
+            node.settle()
             #expect(client.session.state.isClosed)
             #expect(node.desk.totals.bufferedBytes == 0)
         }

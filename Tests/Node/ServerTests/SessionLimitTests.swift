@@ -152,7 +152,7 @@ extension ProcessTests {
             }
             #expect(try eventually { try Self.figure("evicted_clients", small) > 10 })
             // Nobody says anything meanwhile, but the one that asks.
-            #expect(try Self.figure("mem_clients_normal", small) <= 64 << 20)
+            #expect(try eventually { try Self.figure("mem_clients_normal", small) <= 64 << 20 })
             #expect(try small.run("PING") == .simple("PONG"))
         }
 
@@ -207,20 +207,14 @@ extension ProcessTests {
             }
         }
 
-        @Test func `a reply larger than the limit closes the client that does not take it`() throws
-        {
+        @Test func `a reply larger than the limit reaches a client that reads`() throws {
             let server = try TestServer.martlet(
                 "--client-output-limit", "1mb", "--value-max", "512kb", "--wal-sync", "1000")
-            let other = try server.client()
+            let client = try server.client()
             for index in 0..<40 {
-                try other.run("SET", "key\(index)", String(repeating: "v", count: 500_000))
+                try client.run("SET", "key\(index)", String(repeating: "v", count: 500_000))
             }
-            let greedy = try server.client()
-            try greedy.run("PING")
-            try greedy.send(TestClient.encode(["MGET"] + (0..<40).map { "key\($0)" }))
-            #expect(eventually { server.log.contains("does not read its replies") })
-            #expect(greedy.isClosedByServer())
-            #expect(try other.run("PING") == .simple("PONG"))
+            #expect(try client.run(["MGET"] + (0..<40).map { "key\($0)" }).items.count == 40)
         }
 
         @Test func `half-sent commands of all clients together are bounded`() throws {

@@ -6,6 +6,23 @@ extension ClusterScenarios {
 }
 
 extension ClusterScenarios.LimitScenarios {
+    @Test(arguments: ["GET", "GETDEL", "LPOP"])
+    func `a client that reads gets every reply of a pipeline of large values`(command: String)
+        throws
+    {
+        let client = try Server.alone().connect()
+        let (value, keys) = (
+            [UInt8](repeating: 7, count: 1 << 20),
+            (0..<100).map { command == "LPOP" ? "queue" : "key:\($0)" }
+        )
+        for key in keys {
+            let words = [command == "LPOP" ? "RPUSH" : "SET", key].map { Array($0.utf8) }
+            try #require(try !client.call(words + [value]).isError)
+        }
+        #expect(
+            try client.pipeline(keys.map { [command, $0] }).count { $0 == .bulk(value) } == 100)
+    }
+
     private func text(_ size: Int) -> String { String(repeating: "x", count: size) }
 
     @Test func `keys, values and commands have their limits`() throws {

@@ -70,9 +70,11 @@ TABLES = {
               "with the outcome `done`."),
         Limit("Replies and messages that a client has not read yet",
               "{setting client-output-limit}",
-              "The client is disconnected. This is also the limit on the reply of `KEYS`."),
+              "Its commands wait, and it is disconnected if it reads nothing for a minute. A "
+              "subscriber is disconnected at once. This is also the limit on the reply of `KEYS`."),
         Limit("The buffers of all clients of a node", "{setting client-memory}",
-              "The clients with the largest buffers are disconnected."),
+              "The clients with the largest buffers are disconnected. Those that are reading "
+              "their replies are spared up to four times as much."),
     ],
     "limits-commands": [
         Limit("A command", "{setting command-max}",

@@ -40,7 +40,7 @@ extension ClientSession {
             }
             let count = pending.count
             guard count < Self.pendingMax, pending.bytes < Self.pendingBytesMax,
-                output.hasRoom(besideReplies: count)
+                output.hasRoom(besideReplies: count), !desk.lacksClientMemory
             else { return .pipelineFull }
         }
         if state.isPaused { return .clientPause }
@@ -80,6 +80,26 @@ extension ClientSession {
         output.count + output.queuedBytesBound >= output.window && unreadBytes >= output.window
     }
 
+    /// Whether the next reply stays pending, because it is large and the window is full. Encoding
+    /// would copy it, and the next burst of the pipeline would start.
+    @inline(__always)
+    func holdsNextReply() -> Bool {
+        guard output.queuedBytesBound >= output.window, stream.queuedBytes >= output.window,
+            transaction.execution == nil, pending.holdNext(sizeMin: SessionOutput.heldSizeMin)
+        else { return false }
+        output.heldSinceNs = desk.loop.now.monotonicNs
+        awaitReader()
+        markDirty()
+        return true
+    }
+
+    /// For how long the client has left replies unread without reading any.
+    var unreadNs: UInt64 {
+        guard output.queuedBytesBound > 0, stream.queuedBytes > 0 else { return 0 }
+        let (sinceNs, nowNs) = (max(output.queuedSinceNs, stream.tookNs), desk.loop.now.monotonicNs)
+        return nowNs - min(nowNs, sinceNs)
+    }
+
     /// Grows the window for as long as the client reads nothing. Many clients write a whole
     /// pipeline before they read any reply, and would deadlock with a server that waits for them.
     func awaitReader() {
@@ -94,15 +114,16 @@ extension ClientSession {
 
     private func readerWaitEnded(tookNs: UInt64) {
         output.isAwaitingReader = false
-        if state.isOpen, stream.isReadingPaused {
-            if stream.tookNs == tookNs { output.growWindow() }
-            resumeReading()
-        }
+        let (isPaused, isHeld) = (state.isOpen && stream.isReadingPaused, output.heldSinceNs != nil)
+        if isPaused || isHeld, stream.tookNs == tookNs { output.growWindow() }
+        if isHeld { writeReadyReplies() }
+        if isPaused, state.isOpen { resumeReading() }
     }
 
     var hasStoppedReading: Bool {
-        state.isOpen && activity.quietSeconds >= Self.unreadSecondsMax && !output.canGrowWindow
-            && isWindowFull
+        state.isOpen && activity.quietSeconds >= Self.unreadSecondsMax
+            && (isWindowFull && !output.canGrowWindow
+                || unreadBytes > desk.configuration.clientOutputBytesMax)
     }
 
     func abortForUnreadReplies() {

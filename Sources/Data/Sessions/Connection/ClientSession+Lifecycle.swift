@@ -70,6 +70,7 @@ extension ClientSession {
         pipeline.removeReads()
         continuePipeline()
         output.discard()
+        output.heldSinceNs = nil
         desk.removeMonitor(self)
         transaction.forget(desk.node)
         transaction.execution = nil

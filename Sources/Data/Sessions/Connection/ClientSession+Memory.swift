@@ -4,13 +4,17 @@ internal import MartletRESP
 
 // Keeps what all clients together make the node hold within `client-memory`.
 //
-// Every loop answers for its part: whoever makes the sum pass the bound has the clients closed that
-// hold most on its own loop, at once, so that nothing grows further in the same pass. Where others
-// hold more than their part, they are asked to do the same.
+// Above it, each client has one command in flight at most, and every loop closes its largest
+// clients until they hold no more than its share. A client that reads its replies frees their
+// memory by itself, and would lose what it has popped, so it is closed only to save the process.
 
 extension ClientDesk {
     /// Room that is made beyond what is needed, so that it is not looked for with every reply.
     private static let reliefPart = 16
+    /// Above this multiple of `client-memory`, clients that read are closed too.
+    private static let emergencyFactor = 4
+
+    var lacksClientMemory: Bool { totals.bufferedBytes > configuration.clientMemoryBytesMax }
 
     /// The most that one stage of a plan may read. It gets an error before its client is evicted,
     /// which would not stop a transaction.
@@ -34,23 +38,27 @@ extension ClientDesk {
     }
 
     /// Closes clients until all together hold no more than `bytesMax`, or those of this loop no
-    /// more than its part of that. Strangers who have not told the password come first, and those
-    /// with CLIENT NO-EVICT last.
+    /// more than its part of that.
     private func closeLargestClients(bytesMax: Int) {
         // All that can be closed here was closed in this pass already.
         guard sessions.fruitlessReliefNs != loop.passStartNs else { return }
         let clients = totals
-        let candidates = sessions.all.filter { $0.heldBytes > 0 }.sorted {
-            $0.evictionRank == $1.evictionRank
-                ? $0.heldBytes > $1.heldBytes : $0.evictionRank < $1.evictionRank
+        let candidates = sessions.all.filter { $0.heldBytes > 0 }.map {
+            (session: $0, rank: $0.evictionRank, bytes: $0.heldBytes)
         }
-        var own = candidates.reduce(0) { $0 + $1.heldBytes }
+        var own = candidates.reduce(0) { $0 + ($1.rank == .reading ? 0 : $1.bytes) }
         var closed = 0
-        for session in candidates {
-            guard clients.bufferedBytes > bytesMax, own > bytesMax / node.shardCount else {
-                break
+        for (session, rank, bytes) in candidates.sorted(by: {
+            ($0.rank, $1.bytes) < ($1.rank, $0.bytes)
+        }) {
+            if rank == .reading {
+                guard clients.bufferedBytes > Self.emergencyFactor * bytesMax else { break }
+            } else {
+                guard clients.bufferedBytes > bytesMax, own > bytesMax / node.shardCount else {
+                    continue
+                }
+                own -= bytes
             }
-            own -= session.heldBytes
             session.evict()
             closed += 1
         }
@@ -67,14 +75,14 @@ extension ClientSession {
 
     /// Records what this client's buffers take, and evicts clients if all together take too much.
     func updateMemoryUsage() {
-        let inFlight = pending.bytes / Self.memoryGranularity * Self.memoryGranularity
+        let granularity = Self.memoryGranularity
+        let inFlight = (pending.bytes - pending.replyBytes) / granularity * granularity
         let inputBytes =
             input.parser.bufferedSize + inFlight + info.textBytes + transaction.bytes
             + subscriptions.bytes
-        noteBuffers(input: inputBytes, output: unreadBytes)
-        if desk.totals.bufferedBytes > desk.configuration.clientMemoryBytesMax {
-            desk.relieveClients()
-        }
+        noteBuffers(
+            input: inputBytes, output: unreadBytes + pending.replyBytes / granularity * granularity)
+        if desk.lacksClientMemory { desk.relieveClients() }
     }
 
     func noteBuffers(input: Int, output: Int) {
@@ -83,8 +91,17 @@ extension ClientSession {
         if change != 0 { desk.totals.addBuffered(bytes: change) }
     }
 
-    fileprivate var evictionRank: Int {
-        access.isAuthenticated ? info.isExemptFromEviction ? 2 : 1 : 0
+    /// The order in which clients are closed.
+    fileprivate enum EvictionRank: Comparable { case unauthenticated, usual, noEvict, reading }
+
+    /// A client that has read nothing for this long does not count as reading.
+    private static let readingNsMax: UInt64 = 1_000_000_000
+
+    fileprivate var evictionRank: EvictionRank {
+        guard access.isAuthenticated else { return .unauthenticated }
+        let replyBytes = info.outputBytes - output.pushedBytes
+        if 2 * replyBytes > heldBytes, unreadNs < Self.readingNsMax { return .reading }
+        return info.isExemptFromEviction ? .noEvict : .usual
     }
 
     fileprivate func evict() {

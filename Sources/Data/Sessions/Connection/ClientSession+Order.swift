@@ -85,7 +85,7 @@ extension ClientSession {
         while let next = pipeline.nextSequence,
             state.isGone ? !pipeline.isRunning : next == pending.oldestSequence
         {
-            switch pipeline.takeBurst() {
+            switch pipeline.takeBurst(countMax: output.depth) {
             case .direct(let commands): for command in commands { host.submit(command.request) }
             case .reads(let commands): read(commands)
             case .transaction(let commands): transact(commands)
@@ -97,6 +97,7 @@ extension ClientSession {
     private func read(_ commands: ArraySlice<Pipeline.Command>) {
         var sender = RequestBatches.Sender(session: index, consistency: consistency)
         sender.stableSinceNs = max(1, desk.loop.now.monotonicNs)
+        sender.replyBytesMax = SessionOutput.inFlightBytesMax
         desk.batches.send(
             commands.map { .init(key: $0.request.key, operation: $0.request.operation) },
             for: sender

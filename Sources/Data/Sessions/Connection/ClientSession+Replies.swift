@@ -48,9 +48,13 @@ extension ClientSession {
             startedNs: desk.loop.now.monotonicNs)
     }
 
-    private func writeReadyReplies() {
+    /// Writes replies until one is missing, or has to wait for the client to read.
+    func writeReadyReplies() {
+        if let sinceNs = output.heldSinceNs.take() {
+            pending.excludeTime(sinceNs: sinceNs, nowNs: desk.loop.now.monotonicNs)
+        }
         var mayHaveMore = true
-        while mayHaveMore, let ready = pending.popReady() {
+        while mayHaveMore, !holdsNextReply(), let ready = pending.popReady() {
             mayHaveMore = !ready.isLast
             let durationNs = desk.loop.now.monotonicNs &- ready.startedNs
             let isPart = transaction.execution != nil
@@ -120,13 +124,14 @@ extension ClientSession {
         markDirty()
     }
 
-    /// Writes the buffered replies, and closes a client that is over `client-output-limit`.
+    /// Writes the buffered replies, and closes a client whose unread messages exceed
+    /// `client-output-limit`: unlike replies, those cannot be made to wait.
     func send() {
         // The stream may have closed since the session was queued for a flush or a turn.
         guard !state.isClosed else { return }
         desk.statistics.outputBytes &+= UInt64(output.count)
-        output.write(to: stream)
-        if output.queuedBytesBound > desk.configuration.clientOutputBytesMax, !stream.isClosed {
+        output.write(to: stream, nowNs: desk.loop.now.monotonicNs)
+        if output.pushedBytes > desk.configuration.clientOutputBytesMax, !stream.isClosed {
             return abortForUnreadReplies()
         }
         updateMemoryUsage()
@@ -135,6 +140,7 @@ extension ClientSession {
     /// The client has read everything that was queued.
     public func streamDrained() {
         output.resetWindow()
+        if output.heldSinceNs != nil { writeReadyReplies() }
         updateMemoryUsage()
         if state.isOpen { resumeReading() }
         if !streaming.isEmpty { continueStreaming() }

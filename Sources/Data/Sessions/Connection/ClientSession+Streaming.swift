@@ -118,7 +118,9 @@ extension ClientSession {
 
     func deferPush(_ message: Reply) {
         options.encoder.encode(message, into: &streaming.pushes)
-        if unreadBytes > desk.configuration.clientOutputBytesMax { return abortForUnreadReplies() }
+        if streaming.pushes.count > desk.configuration.clientOutputBytesMax {
+            return abortForUnreadReplies()
+        }
         markDirty()
     }
 
@@ -126,7 +128,8 @@ extension ClientSession {
         if !output.isEmpty { send() }
         guard !state.isGone else { return }
         desk.statistics.outputBytes &+= UInt64(bytes.count)
-        output.write(bytes, to: stream)
+        stream.write(bytes)
+        output.write(to: stream, nowNs: desk.loop.now.monotonicNs)
         updateMemoryUsage()
     }
 

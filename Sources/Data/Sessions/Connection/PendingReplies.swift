@@ -110,6 +110,8 @@ struct PendingReplies {
         var startedNs: UInt64
         /// What it takes, and its reply while that waits for those before.
         var bytes: Int
+        /// The reply's part of that; 0 unless it has had to wait.
+        var replyBytes = 0
     }
 
     private var commands: [Command] = []
@@ -117,6 +119,8 @@ struct PendingReplies {
     private(set) var nextSequence: UInt32
     /// What the commands and their replies take.
     private(set) var bytes = 0
+    /// The part of that in whole replies, which only wait for their turn or for the client.
+    private(set) var replyBytes = 0
     /// Which command is being begun.
     var command: CommandID?
     /// Whether the next command waits until all of these are answered.
@@ -169,10 +173,24 @@ struct PendingReplies {
         }
         commands[index].progress = .ready(reply)
         guard index > head else { return .isNext }
+        return .waits(bytes: count(reply, at: index))
+    }
+
+    private mutating func count(_ reply: Reply, at index: Int) -> Int {
         let size = reply.memorySize
+        commands[index].replyBytes = size
         commands[index].bytes += size
         bytes += size
-        return .waits(bytes: size)
+        replyBytes += size
+        return size
+    }
+
+    /// Returns whether the next reply is ready and has at least that size. It is then counted as
+    /// one that waits.
+    mutating func holdNext(sizeMin: Int) -> Bool {
+        guard !isEmpty, case .ready(let reply) = commands[head].progress else { return false }
+        let size = commands[head].replyBytes
+        return (size > 0 ? size : count(reply, at: head)) >= sizeMin
     }
 
     /// Takes one reply to a request of a plan, and returns its bytes.
@@ -228,8 +246,7 @@ struct PendingReplies {
     /// Waits for nothing any more.
     mutating func abandon() {
         commands = []
-        head = 0
-        bytes = 0
+        (head, bytes, replyBytes) = (0, 0, 0)
     }
 
     /// Gives back the room that a deep pipeline has left.
@@ -268,6 +285,7 @@ struct PendingReplies {
         swap(&words, &commands[head].words)
         let startedNs = commands[head].startedNs
         bytes -= commands[head].bytes
+        replyBytes -= commands[head].replyBytes
         head += 1
         if head == commands.count {
             commands.removeAll(keepingCapacity: commands.count <= 4096)

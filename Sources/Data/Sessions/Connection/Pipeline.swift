@@ -70,11 +70,10 @@ struct Pipeline {
     mutating func removeAll() -> [UInt32] { exchange(&waiting, with: []).map(\.sequence) }
     /// Nobody is left to see their replies.
     mutating func removeReads() { waiting.removeAll { $0.request.operation.kind == .read } }
-    mutating func takeBurst() -> Burst {
+    mutating func takeBurst(countMax: Int) -> Burst {
         invariant(!waiting.isEmpty, "a burst has no command")
-        let (start, limit) = (
-            waiting.startIndex, min(waiting.endIndex, waiting.startIndex + Self.commandsMax)
-        )
+        let start = waiting.startIndex
+        let limit = min(waiting.endIndex, start + min(countMax, Self.commandsMax))
         let first = run(from: start, limit: limit)
         var (end, runCount, bytes, next) = (start, 0, 0, first)
         while mayJoinTransaction(end..<next.end, areReads: next.areReads, &bytes) {

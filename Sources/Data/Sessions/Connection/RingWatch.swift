@@ -26,6 +26,7 @@ extension ClientSession {
         var bytes: [UInt8] = []
         options.encoder.encode(
             .push([.bulk("ring"), .integer(Int64(clamping: current.epoch))]), into: &bytes)
-        output.write(bytes, to: stream)
+        stream.write(bytes)
+        output.write(to: stream, nowNs: desk.loop.now.monotonicNs)
     }
 }

@@ -190,6 +190,8 @@ public final class ClientDesk {
     public func secondPassed() {
         slowlogBudget = Self.slowlogEntriesPerSecond
         sessions.secondPassed()
+        if lacksClientMemory { relieveClients() }
+        gaps.report()
         scripts.secondPassed()
         scheduler.secondPassed()
         maintainFeed()

@@ -22,6 +22,8 @@ final class RequestBatches {
         var extraMs: UInt32 = 0
         /// Unless 0, its requests are optimistic reads.
         var stableSinceNs: UInt64 = 0
+        /// Reads whose replies exceed this together get an error. The default is `stageBytesMax`.
+        var replyBytesMax: Int?
     }
 
     private final class Batch {
@@ -137,7 +139,9 @@ final class RequestBatches {
             size >= Self.droppedSizeMin
         {
             batch.replyBytes += size
-            if case let sizeMax = desk.stageBytesMax, batch.replyBytes > sizeMax {
+            if case let sizeMax = batch.sender.replyBytesMax ?? desk.stageBytesMax,
+                batch.replyBytes > sizeMax
+            {
                 batch.replies[index] =
                     batch.items[index].operation.substitute(for: reply, sizeMax: sizeMax) ?? reply
             }
