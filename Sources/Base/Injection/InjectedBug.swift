@@ -72,6 +72,7 @@ public enum InjectedBug: CaseIterable, Sendable {
     case majorityOfOneSet, movesPastIntents, commitsWithoutVersion, commitsAfterAbort,
         preparesPastExpiry
     case indexesMissMerges, indexesOutliveStreams, backfillsOverStores, queriesOneReplica
+    case scansPassIntents, hidesMissedMessages
     case comparesOnlyMatches, keepsBestBeforeChecking, indexesIncrementsByValue, indexesLate
     case replacesDocuments, buriesByRumour, reordersPipelines
 }

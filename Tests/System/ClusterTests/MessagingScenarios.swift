@@ -14,6 +14,30 @@ extension ClusterScenarios.MessagingScenarios {
         }
     }
 
+    @Test func `a subscriber that has missed messages is closed, and no other`() throws {
+        let cluster = try Cluster(nodes: 3, ["request-timeout-ms": "300"])
+        #expect(try cluster[0].call("CONFIG", "SET", "notify-keyspace-events", "E$") == .ok)
+        let commands = [
+            ["SUBSCRIBE", "news"], ["PSUBSCRIBE", "n*"], ["SUBSCRIBE", "__keyevent@0__:set"],
+            ["SUBSCRIBE", "other"],
+        ]
+        let subscribers = try commands.map { command in
+            let connection = try cluster[2].connect()
+            _ = try connection.call(command)
+            return connection
+        }
+        cluster[2].pause()
+        try wait(for: "the paused node to be left out") {
+            try measure { _ = try cluster[0].call("PUBLISH", "news", "a") } < .milliseconds(250)
+        }
+        #expect(try cluster[0].call("SET", "key", "1") == .ok)
+        // The third node reports the gap.
+        try cluster[0].stop()
+        cluster[2].resume()
+        for subscriber in subscribers.dropLast() { _ = try subscriber.receiveToEnd() }
+        #expect(try subscribers[3].call("PING") == .array([.bulk("pong"), .bulk("")]))
+    }
+
     @Test func `every job reaches a worker, and every message a subscriber, in order`() throws {
         let cluster = try Cluster(nodes: 3)
         let (ports, count) = (cluster.ports, 300)

@@ -65,6 +65,10 @@ public final class ChangeFeed {
         switch request {
         case .interest(let interest):
             let nowNs = desk.loop.now.monotonicNs
+            let lapsed = desk.shared.feedLeases.lapsedEvents(of: node, nowNs: nowNs)
+            if !lapsed.isSubset(of: self.interest.events) {
+                desk.gaps.note(MessageGap(hasKeyEvents: true), of: node, atNs: nowNs)
+            }
             let isWhole = desk.shared.feedLeases.renew(interest, of: node, nowNs: nowNs)
             // The response promises that every shard follows the lease.
             desk.announcer.refreshLoops { done(.integer(isWhole ? 1 : 0)) }
@@ -129,21 +133,19 @@ public final class ChangeFeed {
         let some = FeedRequest.changes(interest.events, withEvents).words
         for node in others {
             if trackingNodes.contains(node) {
-                send(all, to: node)
+                send(all, to: node, hasEvents: !withEvents.isEmpty)
             } else if !withEvents.isEmpty {
-                send(some, to: node)
+                send(some, to: node, hasEvents: true)
             }
         }
     }
 
     /// Nothing is sent twice. A node that misses something learns so from its next renewal.
-    private func send(_ words: [[UInt8]], to node: NodeNumber) {
-        let (leases, timeoutMs) = (desk.shared.feedLeases, desk.configuration.requestTimeoutMs)
-        let isSent =
-            desk.host.canReach(node)
-            && desk.call(node, words, timeoutMs: UInt64(timeoutMs)) { reply in
-                if reply != .ok { leases.noteGap(for: node) }
-            }
+    private func send(_ words: [[UInt8]], to node: NodeNumber, hasEvents: Bool = false) {
+        let (leases, gap) = (desk.shared.feedLeases, MessageGap(hasKeyEvents: hasEvents))
+        let isSent = desk.gaps.send(words, to: node, missing: gap) { reply in
+            if reply != .ok { leases.noteGap(for: node) }
+        }
         if !isSent { leases.noteGap(for: node) }
     }
 }

@@ -1,3 +1,4 @@
+internal import MartletCommands
 internal import MartletEngineInterface
 internal import MartletEssentials
 
@@ -21,16 +22,18 @@ final class FeedLeases: Sendable {
     func renew(_ interest: FeedInterest, of node: NodeNumber, nowNs: UInt64) -> Bool {
         let lease = interest.isOn ? Lease(interest: interest, endNs: nowNs + Self.durationNs) : nil
         let former = leases.withLock { exchange(&$0[node], with: lease) }
-        return former.map { $0.interest.tracks && !$0.hasGap } ?? false
+        return former.map { $0.interest.tracks && !$0.hasGap && $0.endNs > nowNs } ?? false
     }
 
     func noteGap(for node: NodeNumber) { leases.withLock { $0[node]?.hasGap = true } }
 
-    /// Drops the leases that have ended, and returns the others.
+    /// The classes of the node's lease if that has ended without a renewal.
+    func lapsedEvents(of node: NodeNumber, nowNs: UInt64) -> KeyEventClasses {
+        leases.withLock { $0[node] }.flatMap { $0.endNs > nowNs ? nil : $0.interest.events } ?? []
+    }
+
+    /// The leases that have not ended.
     func current(nowNs: UInt64) -> [NodeNumber: FeedInterest] {
-        leases.withLock { leases in
-            leases = leases.filter { $0.value.endNs > nowNs }
-            return leases.mapValues(\.interest)
-        }
+        leases.withLock { $0.filter { $0.value.endNs > nowNs }.mapValues(\.interest) }
     }
 }

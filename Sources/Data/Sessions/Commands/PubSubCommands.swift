@@ -50,22 +50,18 @@ struct PubSubCommands: CommandHandler {
 
     // MARK: Publishing
 
-    /// Replies once every reachable node of this region has the message, or has timed out.
     private func publish(_ arguments: [[UInt8]], _ kind: ChannelSpec.Kind) {
         guard accepts(arguments, names: arguments[1...1]) else { return }
         let channel = Subscription(kind: kind, name: arguments[1])
         guard !SentinelChannels.contains(channel) else { return answer(SentinelChannels.refusal) }
-        let request = ChannelRequest.publish(
-            ChannelMessage(channel: channel, payload: arguments[2]))
         let sequence = session.deferReply(bytes: channel.name.count + arguments[2].count)
-        let own = desk.serve(request)
-        desk.askMembers(request.words, otherRegions: .notified) { members in
+        desk.broadcast(ChannelMessage(channel: channel, payload: arguments[2])) { members in
             guard !members.isOverloaded else {
                 let reason =
                     "the send queue to a node is full: its subscribers will miss the message"
                 return complete(sequence, .error("ERR", .partlyDone, reason))
             }
-            complete(sequence, .integer(Self.sum(members.replies + [own])))
+            complete(sequence, .integer(Self.sum(members.replies)))
         }
     }
 

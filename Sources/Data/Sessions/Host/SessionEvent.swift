@@ -14,6 +14,8 @@ public enum SessionEvent {
     case closedUnread(bytes: Int)
     case closedSlowMonitor
     case closedSlowSubscriber
+    /// A subscriber, whose node has missed messages.
+    case closedAfterGap
     /// The rest of a streamed reply cannot be read.
     case closedInsideReply
     case evicted(bytes: Int)

@@ -134,7 +134,21 @@ extension ClientDesk {
         }
     }
 
-    public func linkOpened() { announcer.renew() }
+    /// Runs `collect` on every loop, and then `done` on this one, with the results in their order.
+    func gather<Part: Sendable>(
+        _ collect: @escaping @Sendable (ClientDesk) -> Part, done: @escaping ([Part]) -> Void
+    ) {
+        lastResumption += 1
+        gatherings[lastResumption] = { done($0 as? [Part] ?? []) }
+        node.gather(origin: index, collect) { [lastResumption] desk, parts in
+            desk.gatherings.removeValue(forKey: lastResumption)?(parts)
+        }
+    }
+
+    public func linkOpened() {
+        announcer.renew()
+        gaps.report()
+    }
 
     public func linkClosed(to node: NodeNumber) {
         calls.fail(node)

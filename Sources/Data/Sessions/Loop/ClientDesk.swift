@@ -75,6 +75,7 @@ public final class ClientDesk {
     var subscribers: [Subscription: [Int: ClientSession]] = [:]
     /// This loop's clients with `CLIENT TRACKING` on, by their ID.
     var trackers: [Int64: ClientSession] = [:]
+    private(set) lazy var gaps = MessageGaps(self)
     public private(set) lazy var feed = ChangeFeed(self)
     public private(set) lazy var announcer = FeedAnnouncer(self)
 

@@ -7,10 +7,15 @@ internal import MartletRESP
 /// For what a node must be asked and not a key's replicas, such as SCAN and PUBLISH. Confined to
 /// its shard.
 public final class PeerCalls {
+    /// Learns whether a request has succeeded, which may be up to `lateNs` after its deadline.
+    typealias Outcome = (lateNs: UInt64, done: (Bool) -> Void)
+
     private struct Call {
         let node: NodeNumber
-        let deadlineNs: UInt64
-        let done: (Reply?) -> Void
+        var deadlineNs: UInt64
+        /// Nil once it has been called.
+        var done: ((Reply?) -> Void)?
+        let outcome: Outcome?
     }
 
     /// Calls in flight at once. Each stands for a command of a client of ours.
@@ -27,13 +32,13 @@ public final class PeerCalls {
     /// - Returns: false if nothing was sent; then `done` is not called.
     func start(
         _ arguments: [[UInt8]], on node: NodeNumber, deadlineNs: UInt64,
-        send: (PeerMessage) -> Bool, done: @escaping (Reply?) -> Void
+        send: (PeerMessage) -> Bool, done: @escaping (Reply?) -> Void, outcome: Outcome? = nil
     ) -> Bool {
         lastID += 1
         guard calls.count < Self.callsMax, send(.execute(id: lastID, arguments: arguments)) else {
             return false
         }
-        calls[lastID] = Call(node: node, deadlineNs: deadlineNs, done: done)
+        calls[lastID] = Call(node: node, deadlineNs: deadlineNs, done: done, outcome: outcome)
         firstDeadlineNs = min(firstDeadlineNs, deadlineNs)
         return true
     }
@@ -52,17 +57,28 @@ public final class PeerCalls {
     }
 
     /// The connection to `node` broke.
-    func fail(_ node: NodeNumber) { failAll { $0.node == node } }
+    func fail(_ node: NodeNumber) { for id in ids(where: { $0.node == node }) { end(id, nil) } }
 
     func ticked(nowNs: UInt64) {
         guard firstDeadlineNs <= nowNs else { return }
-        failAll { $0.deadlineNs <= nowNs }
+        for id in ids(where: { $0.deadlineNs <= nowNs }) {
+            guard let lateNs = calls[id]?.outcome?.lateNs, let done = calls[id]?.done.take() else {
+                end(id, nil)
+                continue
+            }
+            calls[id]?.deadlineNs += lateNs
+            done(nil)
+        }
         firstDeadlineNs = calls.values.lazy.map(\.deadlineNs).min() ?? .max
     }
 
-    private func failAll(where isFailed: @escaping (Call) -> Bool) {
-        for id in calls.lazy.filter({ isFailed($0.value) }).map(\.key).sorted() { end(id, nil) }
+    private func ids(where matches: @escaping (Call) -> Bool) -> [UInt64] {
+        calls.lazy.filter { matches($0.value) }.map(\.key).sorted()
     }
 
-    private func end(_ id: UInt64, _ reply: Reply?) { calls.removeValue(forKey: id)?.done(reply) }
+    private func end(_ id: UInt64, _ reply: Reply?) {
+        guard let call = calls.removeValue(forKey: id) else { return }
+        call.outcome?.done(reply?.isError == false)
+        call.done?(reply)
+    }
 }

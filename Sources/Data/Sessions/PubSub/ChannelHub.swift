@@ -13,6 +13,8 @@ public final class ChannelHub: Sendable {
         private var size = 0
         /// Messages were lost, so the loop's subscribers are closed rather than shown a gap.
         private(set) var hasOverflowed = false
+        /// What this node has missed, and when it last did.
+        fileprivate(set) var missed: (gap: MessageGap, atNs: UInt64)?
 
         fileprivate mutating func append(_ message: ChannelMessage, for subscription: Subscription)
         {
@@ -68,6 +70,19 @@ public final class ChannelHub: Sendable {
                 }
             }
             return (receivers, idle.sorted())
+        }
+    }
+
+    /// Returns the loops that have to be told to `take` their inbox.
+    func note(_ gap: MessageGap, atNs: UInt64, loopCount: Int) -> [Int] {
+        state.withLock { state in
+            (0..<loopCount).filter { loop in
+                var inbox = state.inboxes[loop] ?? Inbox()
+                var all = inbox.missed?.gap ?? gap
+                _ = all.formUnion(gap)
+                inbox.missed = (all, max(atNs, inbox.missed?.atNs ?? 0))
+                return state.inboxes.updateValue(inbox, forKey: loop) == nil
+            }
         }
     }
 

@@ -1,5 +1,7 @@
 internal import MartletAccessControl
 internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
 internal import MartletRESP
 
 /// A loop's subscribers.
@@ -21,6 +23,33 @@ extension ClientDesk {
         return receivers
     }
 
+    /// Publishes on all nodes. `done` gets their numbers of receivers, once every reachable node of
+    /// this region has the message or has timed out.
+    func broadcast(_ message: ChannelMessage, done: @escaping (MemberReplies) -> Void) {
+        let (request, gap) = (
+            ChannelRequest.publish(message), MessageGap(channels: [message.channel])
+        )
+        var (result, missing) = (MemberReplies(replies: [serve(request)]), 0)
+        let (topology, words) = (host.topology, request.words)
+        let region = topology.member(host.number)?.region
+        for member in topology.activeMembers where member.number != host.number {
+            let isAwaited = member.region == region
+            let isSent = gaps.send(words, to: member.number, missing: gap) { reply in
+                guard isAwaited else { return }
+                if let reply { result.replies.append(reply) }
+                missing -= 1
+                if missing == 0 { done(result) }
+            }
+            guard isAwaited else { continue }
+            if isSent {
+                missing += 1
+            } else if host.canReach(member.number) {
+                result.isOverloaded = true
+            }
+        }
+        if missing == 0 { done(result) }
+    }
+
     /// Carries out a request of this node's client or of a peer.
     func serve(_ request: ChannelRequest) -> Reply {
         let hub = shared.channels
@@ -39,6 +68,16 @@ extension ClientDesk {
                 names.map {
                     .integer(Int64(hub.subscriberCount(of: Subscription(kind: kind, name: $0))))
                 })
+        case .gap(let gap, let target, let ageNs):
+            let atNs = loop.now.monotonicNs - min(ageNs, loop.now.monotonicNs)
+            guard target == host.number else {
+                gaps.note(gap, of: target, atNs: atNs, isShared: true)
+                return .ok
+            }
+            for loop in hub.note(gap, atNs: atNs, loopCount: node.shardCount) {
+                node.onDesk(loop) { $0.deliverMessages() }
+            }
+            return .ok
         }
     }
 
@@ -46,6 +85,15 @@ extension ClientDesk {
     /// change, so that it gets exactly the messages for which it was counted.
     func deliverMessages() {
         guard let inbox = shared.channels.take(index) else { return }
+        if let (gap, atNs) = inbox.missed {
+            for session in sessions.all
+            where session.state.isOpen && session.subscriptions.sinceNs <= atNs
+                && session.subscriptions.all.contains(where: gap.concerns)
+            {
+                session.record(.closedAfterGap)
+                session.closeWhenAnswered()
+            }
+        }
         for (subscription, message) in inbox.deliveries {
             let push = subscription.push(of: message)
             for session in (subscribers[subscription] ?? [:]).values where session.state.isOpen {
@@ -81,6 +129,7 @@ extension ClientSession {
     }
 
     func subscribe(_ subscription: Subscription) {
+        if subscriptions.isEmpty { subscriptions.sinceNs = desk.loop.now.monotonicNs }
         guard subscriptions.insert(subscription) else { return }
         desk.subscribers[subscription, default: [:]][index] = self
         desk.shared.channels.add(subscription, on: desk.index)

@@ -36,6 +36,8 @@ struct SessionSubscriptions {
     private(set) var all: Set<Subscription> = []
     private var counts = [0, 0, 0]
     private(set) var bytes = 0
+    /// Since when the client has had any.
+    var sinceNs: UInt64 = 0
 
     var isEmpty: Bool { all.isEmpty }
 

@@ -216,9 +216,8 @@ final class ScriptTransaction {
             return size < Self.messagesBatchBytesMax
         }
         var missing = batch.count
-        for request in batch.map(ChannelRequest.publish) {
-            _ = desk.serve(request)
-            desk.askMembers(request.words, otherRegions: .notified) { [self] _ in
+        for message in batch {
+            desk.broadcast(message) { [self] _ in
                 missing -= 1
                 guard missing == 0 else { return }
                 guard rest.count > batch.count else { return done() }

@@ -38,6 +38,10 @@ extension SessionEvent {
             log.warn(
                 "closed a subscriber: messages arrive faster than they can be delivered",
                 ["client": client])
+        case .closedAfterGap:
+            log.warn(
+                "closed a subscriber: messages for it could not reach this node", ["client": client]
+            )
         case .evicted(let bytes):
             log.warn(
                 "closed the client with the largest buffers: client-memory exceeded",

@@ -158,6 +158,14 @@ extension InjectedBug {
             Row(
                 "a query asks one replica of each partition", [.queriesExact], seeds: 300,
                 needs: [.searches])
+        case .scansPassIntents:
+            Row(
+                "scans and queries read a store that lacks acknowledged intents", [.queriesExact],
+                seeds: 300, needs: [.searches])
+        case .hidesMissedMessages:
+            Row(
+                "a subscriber that has missed messages stays connected", [.messagesArrive],
+                seeds: 300, needs: [.sessions], faults: [.cut, .isolation], features: [.channels])
         case .comparesOnlyMatches:
             Row(
                 "replicas compare only the keys that match the whole query",

@@ -1,13 +1,17 @@
+internal import MartletCommands
+internal import MartletEngineInterface
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
 internal import MartletRESP
+internal import MartletSessions
 
 /// Clients publish on one channel, also from transactions and in pipelines. Others subscribe to it
 /// or to a pattern, on any node.
 ///
 /// A message arrives at most once, and never if it was not done. Between two healthy nodes it
-/// reaches every subscriber, after those that were answered or pipelined before it.
+/// reaches every subscriber, after those that were answered or pipelined before it. A subscriber
+/// that misses one is closed once the two nodes are connected again.
 final class Channels: Routine {
     private final class Subscription {
         let node: Int
@@ -25,10 +29,16 @@ final class Channels: Routine {
         let batch: Int
         /// Those that were confirmed, on nodes of the publisher's region that its node could reach.
         let audience: [Subscription]
+        /// All that were confirmed.
+        let entitled: [Subscription]
+        /// Of the publisher's node.
+        let life: Int?
     }
 
     /// A subscriber's loop may write a message after the publisher has its reply.
     private static let deliveryNs: UInt64 = 50_000_000
+    /// A gap is reported every second.
+    private static let reportNs: UInt64 = 2_500_000_000
     private static let groupCallsMax = 20
 
     private unowned let scene: Scene
@@ -63,7 +73,11 @@ final class Channels: Routine {
                 let write = form == .plain ? [] : [["SET", group.keys[0], "\(number)"]]
                 let call = Call(
                     form ?? .plain, write + [["PUBLISH", "news", "\(number)"]], startNs: nowNs)
-                messages.append(Message(call: call, batch: batch, audience: audience))
+                messages.append(
+                    Message(
+                        call: call, batch: batch, audience: audience,
+                        entitled: current.compactMap(\.self).filter { $0.confirmedNs < .max },
+                        life: publisher.node.map { Int(cluster[$0].life) }))
             }
             publisher.pipeline(messages[batch...].map(\.call), in: group)
         }
@@ -124,6 +138,7 @@ final class Channels: Routine {
             guard call.isAcknowledged, let endNs = call.end?.ns else { continue }
             let dueNs = endNs + Self.deliveryNs
             call.isChecked = true
+            checkClosures(after: message, number, endNs: endNs, &checker)
             for subscription in message.audience where dueNs < subscription.openNs {
                 let defect = defect(of: number, in: subscription.received)
                 let isCalm = scene.isCalm(
@@ -133,6 +148,27 @@ final class Channels: Routine {
                     .messagesArrive, holds: defect == nil,
                     unless: isCalm ? nil : .subscriberUnreachable, "\(call.text) \(defect ?? "")")
             }
+        }
+    }
+
+    private func checkClosures(
+        after message: Message, _ number: Int, endNs: UInt64, _ checker: inout GroupChecker
+    ) {
+        let node = message.call.node
+        guard message.life == Int(cluster[node].life),
+            let rules = cluster[node].process?.shards[0].rules
+        else { return }
+        let waitMs =
+            Int(rules.resolve(.init()).stallMs) + cluster.options.sessionSettings.requestTimeoutMs
+        for subscription in message.entitled where !subscription.received.contains("\(number)") {
+            let calmNs = subscription.openNs - min(subscription.openNs, Self.reportNs)
+            guard calmNs > endNs + UInt64(waitMs) * 1_000_000,
+                scene.isCalm(
+                    during: calmNs...subscription.openNs, among: [node, subscription.node])
+            else { continue }
+            checker.check(
+                .messagesArrive, holds: false, unless: nil,
+                "\(message.call.text) was missed by a subscriber that is still connected")
         }
     }
 
