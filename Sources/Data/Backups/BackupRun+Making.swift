@@ -55,13 +55,26 @@ extension BackupRun {
         }
         nodes = responding
         let name = try prepare(wanted)
-        guard let first = nodes.first else { throw Failure("no member is ready") }
+        guard let first = nodes.first(where: { $0 == coordinator }) ?? nodes.first else {
+            throw Failure("no member is ready")
+        }
         isUnderWay = true
-        let members = JSON.array(nodes.map(JSON.integer))
-        var cutOrder: JSON = ["step": "cut", "members": members]
-        if let region { cutOrder = ["step": "cut", "members": members, "region": .string(region)] }
-        let cut = carryOut([(first, cutOrder)], stopsAtFailure: false)
+        let cutOrder: JSON = [
+            "step": "cut", "members": .array(nodes.map(JSON.integer)),
+            "region": region.map(JSON.string) ?? .null, "quick": .bool(isQuick),
+        ]
+        var cut = carryOut([(first, cutOrder)], stopsAtFailure: false)
+        // All members seem slow to one that is slow itself.
+        if coordinator == nil, nodes.count > 2, cut[0]["cause"] == "too_slow" {
+            cut = carryOut([(nodes[1], cutOrder)], stopsAtFailure: false)
+        }
         try Self.require(cut)
+        let pinned = cut[0]["members"]?.elements.compactMap(\.integer) ?? nodes
+        leftOut += nodes.filter { !pinned.contains($0) }.map {
+            Self.failure(of: $0, "it responds too slowly")
+        }
+        nodes = pinned
+        let members = JSON.array(nodes.map(JSON.integer))
         let id = cut[0]["cut"] ?? .null
         let reports = try perform([
             "step": "upload", "name": .string(name), "cut": id, "members": members,

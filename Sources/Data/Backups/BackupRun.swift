@@ -46,6 +46,10 @@ public struct BackupRun {
     var nodes: [Int]
     /// Set if `nodes` are the members of this region, and a backup needs no others.
     public var region: String?
+    /// The member that pauses the others; if nil, any that can.
+    public var coordinator: Int?
+    /// Whether to fail rather than accept members that would prolong the pause of writes.
+    public var isQuick = false
     /// Whether members have accepted a first order of this run.
     var isUnderWay = false
     /// The members that `make` has continued without, with their last reports.

@@ -17,7 +17,7 @@ internal import MartletEssentials
 /// From feature level 4 on the directory may be in S3, and `"step"` names a step of a `BackupRun`:
 ///
 ///     {"step": "prepare", "name"}                     checks the folder, and flushes memtables
-///     {"step": "cut", "members", "region"}            has these members pin their files
+///     {"step": "cut", "members", "region", "quick"}   has the prompt ones pin their files
 ///     {"step": "upload", "name", "cut", "members"}    stores the pinned files, as of a "time"
 ///     {"step": "commit", "cut"}                       makes the backup exist
 ///     {"step": "restore", "name", "cluster", "prefix", "database", "replace"}    all optional
@@ -37,7 +37,7 @@ public struct BackupOrder: Sendable, Equatable {
         case list
         case listOwn
         case prepare(name: String)
-        case cut(members: [Int], region: String? = nil)
+        case cut(members: [Int], region: String? = nil, isQuick: Bool = false)
         case upload(name: String, cut: Int, members: [Int], time: Int? = nil)
         case commit(cut: Int)
         case restore(Selection)
@@ -147,7 +147,8 @@ public struct BackupOrder: Sendable, Equatable {
         switch (json["step"]?.string, name, try number("cut", in: json)) {
         case ("prepare", let name?, _): return .prepare(name: name)
         case ("cut", _, _) where hasMembers:
-            return .cut(members: members, region: json["region"]?.string)
+            return .cut(
+                members: members, region: json["region"]?.string, isQuick: json["quick"] == true)
         case ("upload", let name?, let cut?) where hasMembers:
             return .upload(name: name, cut: cut, members: members, time: json["time"]?.integer)
         case ("commit", _, let cut?): return .commit(cut: cut)

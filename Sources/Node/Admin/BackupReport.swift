@@ -20,6 +20,8 @@ public struct BackupReport: Sendable, Equatable {
         case diskStalled = "disk_stalled"
         /// Too little space is free for snapshots.
         case diskLow = "disk_low"
+        /// No majority responds quickly enough to pause writes.
+        case tooSlow = "too_slow"
     }
 
     /// A backup in the folder.

@@ -32,6 +32,21 @@ import Testing
         #expect(isMade == (driver != 4))
     }
 
+    @Test func `an abort releases the files, also after the barrier has opened`() throws {
+        try SessionHarness.run { harness in
+            func take(_ step: CutRequest.Step) -> WriteBarrier.Progress {
+                harness.desk.barrier.take(
+                    CutRequest(
+                        step: step, cut: 7, epoch: harness.topology.epoch, members: [], paused: []))
+            }
+            #expect(take(.probe) == .done && !harness.desk.barrier.isClosed)
+            #expect([.holdCommands, .holdCommits, .pin, .release].allSatisfy { take($0) == .done })
+            #expect(harness.unpinnedCuts.isEmpty)
+            _ = take(.abort)
+            #expect(harness.unpinnedCuts == [7])
+        }
+    }
+
     @Test(arguments: [2, 300, 4] as [UInt16])
     func `skipped log entries fail the cut unless their leader has a part`(leader: UInt16) throws {
         let isMade = try holds { $0.logSkips[NodeNumber(rawValue: leader), default: 0] += 1 }

@@ -14,26 +14,34 @@ struct CutRequest: Sendable {
         case pin
         /// Resume, and respond whether the barrier has held.
         case release
+        /// Only respond. From feature level 7 on, as is the next.
+        case probe
+        /// Resume, and release the files.
+        case abort
     }
 
-    // On the wire: this word; the step (1), the cut and the epoch (8 each); `members`; and `paused`
-    // (2 for each node). All little-endian.
+    // On the wire: this word; the step (1), the cut, the epoch and the lease (8 each); `members`;
+    // and `paused` (2 for each node). All little-endian.
     private static let word = Array("martlet.cut".utf8)
-    /// So that the coordinator hears of the obstacle before the lease ends.
-    private static let waitNsMax: UInt64 = 400_000_000
+    /// A member waits for an obstacle for 0.4 of its lease, so that the coordinator hears of it.
+    private static let waitNsPerLeaseMs: UInt64 = 400_000
+    private static let leaseMsMax: UInt64 = 10_000
 
     var step: Step
     let cut: UInt64
     let epoch: UInt64
     /// The nodes that pin their files.
-    let members: [NodeNumber]
+    var members: [NodeNumber]
     /// The nodes that hold their writes, which include `members`.
-    let paused: [NodeNumber]
+    var paused: [NodeNumber]
+    /// After this time the member resumes by itself.
+    var leaseMs: UInt64 = 1000
 
     var words: [[UInt8]] {
         var bytes = [step.rawValue]
         bytes.appendLittleEndian(cut)
         bytes.appendLittleEndian(epoch)
+        bytes.appendLittleEndian(leaseMs)
         let lists = [members, paused].map { nodes in
             nodes.reduce(into: [UInt8]()) { $0.appendLittleEndian($1.rawValue) }
         }
@@ -41,7 +49,8 @@ struct CutRequest: Sendable {
     }
 
     func serve(on desk: ClientDesk, done: @escaping (Reply) -> Void) {
-        poll(desk, untilNs: desk.loop.now.monotonicNs + Self.waitNsMax, desk.resuming(done))
+        let untilNs = desk.loop.now.monotonicNs + leaseMs * Self.waitNsPerLeaseMs
+        poll(desk, untilNs: untilNs, desk.resuming(done))
     }
 
     private func poll(
@@ -74,6 +83,7 @@ extension CutRequest {
         self.init(
             step: step, cut: cut, epoch: epoch, members: Self.nodes(in: words[2]),
             paused: Self.nodes(in: words[3]))
+        leaseMs = min((try? reader.readLittleEndian()) ?? leaseMs, Self.leaseMsMax)
     }
 
     private static func nodes(in bytes: [UInt8]) -> [NodeNumber] {

@@ -14,8 +14,6 @@ final class WriteBarrier {
         case failed(String)
     }
 
-    static let leaseMs: UInt64 = 1000
-
     private unowned let desk: ClientDesk
     private var cut: UInt64?
     /// A late request must not close the barrier again.
@@ -52,7 +50,9 @@ final class WriteBarrier {
 
     /// Repeated for as long as the result is `waiting`.
     func take(_ request: CutRequest) -> Progress {
-        if request.step == .holdCommands, cut == nil, request.cut != lastCut { close(request.cut) }
+        guard request.step != .probe else { return .done }
+        if request.step == .holdCommands, cut == nil, request.cut != lastCut { close(request) }
+        if request.step == .abort { giveUp(request.cut) }
         guard cut == request.cut else {
             lastCut = request.cut
             return .failed(cut == nil ? "the write pause timed out" : "another backup is starting")
@@ -77,6 +77,7 @@ final class WriteBarrier {
             settledBatch = settledBatch ?? state.lastBatch
             return state.writtenBatch < settledBatch ?? 0 ? .waiting("the disk is behind") : .done
         case .release: return check(request).map(Progress.failed) ?? .done
+        case .probe, .abort: return .done
         }
     }
 
@@ -96,11 +97,19 @@ final class WriteBarrier {
             ? "it has missed log entries of a member that is not in the backup" : nil
     }
 
-    private func close(_ id: UInt64) {
-        (cut, initial) = (id, desk.host.cutState)
+    private func close(_ request: CutRequest) {
+        (cut, initial) = (request.cut, desk.host.cutState)
         desk.pause.holdsForBackup = true
         desk.host.instruct(.pausedForBackup(true))
-        desk.loop.after(ms: Self.leaseMs) { [weak self] in if self?.cut == id { self?.open() } }
+        desk.loop.after(ms: request.leaseMs) { [weak self] in
+            if self?.cut == request.cut { self?.giveUp(request.cut) }
+        }
+    }
+
+    /// Pinned files stop all file deletion, so they must not outlive a failed attempt.
+    private func giveUp(_ id: UInt64) {
+        if cut == id { open() }
+        desk.host.unpinFiles(for: id)
     }
 
     private func open() {

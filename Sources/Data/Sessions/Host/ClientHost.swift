@@ -38,8 +38,14 @@ public protocol ClientHost: AnyObject {
     func locate(_ key: ObjectKey) -> KeyPlace
     func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach
     var cutState: CutState { get }
+    /// False while some partition of this node is unverified.
+    var isVerified: Bool { get }
+    /// The keys of this loop's shard with accepted writes that it has yet to merge.
+    func pendingKeys(in positions: ClosedRange<Position>) -> [ObjectKey]
     /// Keeps what all shards have written so far, for a backup. `done` runs on any thread.
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void)
+    /// The cut has failed: releases its files, also if they are pinned later.
+    func unpinFiles(for cut: UInt64)
     /// Takes a snapshot of the cluster before a flush. `done` gets OK or an error.
     /// Returns false, without calling it, if snapshots are off.
     func takeSnapshot(done: @escaping (Reply) -> Void) -> Bool

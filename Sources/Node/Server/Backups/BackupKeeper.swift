@@ -41,6 +41,8 @@ final class BackupKeeper: Sendable {
         /// The latest of each, since snapshots are taken beside a backup.
         var pins: [Pin] = []
         var uploads: [Upload] = []
+        /// The latest cuts that have failed. A worker may still be about to pin files for one.
+        var failedCuts: [UInt64] = []
 
         var running: [BackupOperation] { operations.filter(\.isRunning) }
 
@@ -49,8 +51,8 @@ final class BackupKeeper: Sendable {
 
     /// On the wire: this word, the method, and the order. The response is the report.
     static let word = Array("martlet.backup".utf8)
-    /// No space is freed while files are pinned.
-    private static let pinNsMax: UInt64 = 60_000_000_000
+    /// For a pin whose coordinator has gone. No space is freed while files are pinned.
+    private static let pinNsMax: UInt64 = 10_000_000_000
     /// Of listings, of snapshots, and of the pins and uploads that wait for their next step.
     static let pendingMax = 8
     /// In each lane. Their senders poll five times a second.
@@ -242,12 +244,23 @@ final class BackupKeeper: Sendable {
         do {
             let pin = try makePin(for: Int(clamping: cut), epoch: epoch, keys: keys)
             state.withLock {
-                if !$0.isClosed { $0.pins = $0.pins.suffix(Self.pendingMax - 1) + [pin] }
+                guard !$0.isClosed, !$0.failedCuts.contains(cut) else { return }
+                $0.pins = $0.pins.suffix(Self.pendingMax - 1) + [pin]
             }
             return .ok
         } catch {
             return .error("ERR", .notDone, error.reason.printable)
         }
+    }
+
+    /// Blocks, since RocksDB then deletes what it had to keep.
+    func unpin(for cut: UInt64) -> Reply {
+        state.withLock { state in
+            guard !state.failedCuts.contains(cut) else { return }
+            state.failedCuts = state.failedCuts.suffix(Self.pendingMax - 1) + [cut]
+        }
+        _ = takePin(for: Int(clamping: cut))
+        return .ok
     }
 
     func takePin(for cut: Int) -> Pin? {

@@ -11,8 +11,14 @@ internal import MartletStorage
 internal import Synchronization
 
 extension BackupTask {
-    /// The pauses between them add up to 16 s, which outlasts a script and a failover.
+    /// The attempts go on for long enough to outlast a script and a failover.
     private static let cutsMax = 10
+    private static let slowAttemptsMax = 3
+    private static let cuttingNsMax: UInt64 = 20_000_000_000
+    /// After a failed attempt, writes run for this many times as long as it has paused them.
+    private static let restFactor: UInt64 = 8
+    /// The longest response of a member that takes part. Writes pause for three or four of them.
+    private static let (responseMsMax, quickResponseMsMax): (UInt64, UInt64) = (300, 100)
     private static let cutTimeoutMs: UInt64 = 10_000
     /// Without writes, nothing else shows that the disk hangs.
     private static let flushNsMax: UInt64 = 120_000_000_000
@@ -65,33 +71,48 @@ extension BackupTask {
         throw refusal("this node's disk is stalled", .diskStalled)
     }
 
-    func cut(_ members: [Int], in region: String?) throws(StorageError) {
+    func cut(_ members: [Int], in region: String?, isQuick: Bool) throws(StorageError) {
         let numbers = members.map { NodeNumber(rawValue: UInt16($0)) }
-        var (random, reason) = (SeededRandom.fromSystem(), "")
-        for attempt in 0..<Self.cutsMax {
-            try pause(ns: attempt == 0 ? 0 : min(60_000_000 << UInt64(attempt), 3_000_000_000))
+        var (random, reason, restNs) = (SeededRandom.fromSystem(), "", UInt64(0))
+        var slowCount = 0
+        let endNs = SystemClock.monotonicNs() + Self.cuttingNsMax
+        for attempt in 0..<Self.cutsMax where SystemClock.monotonicNs() + restNs < endNs {
+            try pause(ns: restNs)
+            // One late response does not cost a member its part.
+            let tolerance = BackupCut.Tolerance(
+                responseMsMax: isQuick ? Self.quickResponseMsMax : Self.responseMsMax,
+                leavesOut: attempt >= (order.isAboutSnapshots ? 2 : 4))
             // It has to be exact as a JSON number.
             let (id, latch) = (random.next() >> 12 + 1, Latch<BackupCut.Outcome>())
             services.onDesk(0) {
-                BackupCut.make(
-                    id, of: numbers, in: region, pausesOthers: attempt % 2 == 0, from: $0,
-                    done: latch.open)
+                BackupCut.make(id, of: numbers, in: region, tolerance, from: $0, done: latch.open)
             }
             switch latch.wait(timeoutMs: Self.cutTimeoutMs)
-                ?? .failed("the event loop does not respond")
+                ?? .failed("the event loop does not respond", pauseMs: 0)
             {
-            case .made(let pauseMs):
+            case .made(let pauseMs, let pinned):
                 let figures = [
                     "cut": Int(id), "pause_ms": pauseMs, "time": keeper.history.nowSeconds,
                 ]
-                return report { $0.figures.merge(figures) { $1 } }
+                return report {
+                    $0.figures.merge(figures) { $1 }
+                    $0.details["members"] = .array(pinned.map { .integer(Int($0.rawValue)) })
+                }
             case .refused(let reason): throw .refused(reason: reason)
-            case .failed(let failure): reason = failure
+            case .tooSlow(let failure):
+                (reason, slowCount) = (failure, slowCount + 1)
+                guard slowCount < Self.slowAttemptsMax else {
+                    throw refusal("writes were not paused: \(reason)", .tooSlow)
+                }
+            case .failed(let failure, let pauseMs):
+                reason = failure
+                restNs = max(
+                    min(120_000_000 << UInt64(attempt), 3_000_000_000),
+                    Self.restFactor * UInt64(pauseMs) * 1_000_000)
             }
-            services.log.info(
-                "failed to pause writes for a backup", ["reason": .text(reason)])
+            services.log.info("failed to pause writes for a backup", ["reason": .text(reason)])
         }
-        throw .refused(reason: "writes could not be paused in \(Self.cutsMax) attempts: \(reason)")
+        throw .refused(reason: "writes could not be paused: \(reason)")
     }
 
     func upload(_ name: String, cut: Int, members: [Int], time: Int?) throws(StorageError) {

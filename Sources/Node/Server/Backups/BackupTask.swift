@@ -38,7 +38,8 @@ final class BackupTask {
         case .prepare(let name):
 
             return try prepare(name)
-        case .cut(let members, let region): return try cut(members, in: region)
+        case .cut(let members, let region, let isQuick):
+            return try cut(members, in: region, isQuick: isQuick)
         case .upload(let name, let cut, let members, let time):
             return try upload(name, cut: cut, members: members, time: time)
         case .commit(let cut): return try commit(cut)

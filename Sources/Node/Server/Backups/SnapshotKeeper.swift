@@ -30,9 +30,12 @@ final class SnapshotKeeper: Sendable {
         /// Why that has failed. It is logged when it changes.
         var failure: String?
         var failureCount = 0
+        /// Each doubles the period, up to `backoffsMax` times.
+        var failuresInARow = 0
     }
 
     private static let tickMs: UInt64 = 1000
+    private static let backoffsMax = 3
 
     private let keeper: BackupKeeper
     private let state = Mutex(State())
@@ -85,17 +88,20 @@ final class SnapshotKeeper: Sendable {
         let rank = current.reachable.count {
             $0 < own && current.topology.member($0)?.region == region
         }
+        let backoffs = state.withLock { min($0.failuresInARow, Self.backoffsMax) }
         let wait =
-            services.configuration.current.snapshotPeriodSeconds + rank
+            services.configuration.current.snapshotPeriodSeconds << backoffs + rank
             * BackupSchedule.staggerSeconds
         // After a step of the clock, the last one may seem to lie in the future.
         guard state.withLock({ abs(now - $0.periodicTime) >= wait && !$0.isTaking }) else { return }
         state.withLock { ($0.periodicTime, $0.isTaking) = (now, true) }
         let isQueued = taker.submit { [self] in
-            let failure = take(.periodic)?.reason
+            // A longer pause is better than no snapshot for long.
+            let failure = take(.periodic, isQuick: backoffs < 2)?.reason
             let earlier = state.withLock { state in
                 state.isTaking = false
                 state.failureCount += failure == nil ? 0 : 1
+                state.failuresInARow = failure == nil ? 0 : state.failuresInARow + 1
                 return exchange(&state.failure, with: failure)
             }
             if let failure, failure != earlier {
@@ -133,7 +139,9 @@ final class SnapshotKeeper: Sendable {
     private var own: NodeNumber { NodeNumber(rawValue: UInt16(keeper.node)) }
 
     /// Nil if it was taken.
-    private func take(_ kind: SnapshotRetention.Kind) -> (reason: String, lacksSpace: Bool)? {
+    private func take(_ kind: SnapshotRetention.Kind, isQuick: Bool = false) -> (
+        reason: String, lacksSpace: Bool
+    )? {
         let current = services.reachability.current
         let all = current.topology.activeMembers
         let present = all.filter { $0.number == own || current.reachable.contains($0.number) }
@@ -146,7 +154,9 @@ final class SnapshotKeeper: Sendable {
                 Int($0.number.rawValue)
             },
             PeerBackupTransport(keeper: keeper, stopped: stopped))
-        run.region = region
+        (run.region, run.isQuick) = (region, isQuick)
+        // If this node is the slow one, the next member's timer takes the snapshot.
+        if kind == .periodic { run.coordinator = keeper.node }
         let name =
             kind.rawValue + SystemClock.stamp + "."
             + String(1000 + SystemClock.wallMs() % 1000).dropFirst()
@@ -214,7 +224,7 @@ final class SnapshotKeeper: Sendable {
         state.withLock { state in
             state.times = times
             if let periodicTime, abs(now - periodicTime) < abs(now - state.periodicTime) {
-                state.periodicTime = periodicTime
+                (state.periodicTime, state.failuresInARow) = (periodicTime, 0)
             }
         }
     }

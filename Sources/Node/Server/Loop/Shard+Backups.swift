@@ -20,6 +20,10 @@ extension Shard {
         }
     }
 
+    func unpinFiles(for cut: UInt64) {
+        withKeeper({ _ in }) { $0.unpin(for: cut) }
+    }
+
     /// Nil while some are not counted.
     private var heldKeyCount: Int? {
         let count = dataPlane.keyCount(

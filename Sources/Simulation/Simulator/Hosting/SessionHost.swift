@@ -190,6 +190,8 @@ final class SessionHost: ClientHost {
         }
     }
 
+    func unpinFiles(for cut: UInt64) { cluster.pinnedDisks[cut]?[number] = nil }
+
     func submit(_ request: WaitRequest) {
         let target = cluster.sharding(of: place.node).shard(of: request.key.position)
         guard target != place.shard else { return apply(.waitRequested(request)) }

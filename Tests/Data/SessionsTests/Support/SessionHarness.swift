@@ -146,6 +146,11 @@ final class SessionHarness: ClientHost {
     func locate(_ key: ObjectKey) -> KeyPlace { KeyPlace() }
     func reach(ofWriteTo key: ObjectKey, _ consistency: Consistency) -> WriteReach { WriteReach() }
     var cutState = CutState()
+    var isVerified = true
+    var pending: [ObjectKey] = []
+    func pendingKeys(in positions: ClosedRange<Position>) -> [ObjectKey] { pending }
+    private(set) var unpinnedCuts: [UInt64] = []
+    func unpinFiles(for cut: UInt64) { unpinnedCuts.append(cut) }
     var journalExtents: [JournalExtent]?
     func scan(_ scans: [JournalScan], done: @escaping @Sendable ([ScanOutcome]) -> Void) {
         done(scans.map { _ in .overloaded })

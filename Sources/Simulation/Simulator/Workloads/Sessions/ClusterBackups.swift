@@ -63,11 +63,13 @@ final class ClusterBackups {
         let members = topology.activeMembers.map(\.number).filter {
             $0 == host.number || host.canReach($0) && !random.oneIn(12)
         }
+        // Limits within the network's usual delays make some members slow.
+        let tolerance = BackupCut.Tolerance(
+            responseMsMax: [1, 5, 300, 300].randomElement(using: &random) ?? 0, leavesOut: true)
         host.post { [weak self, unowned host] in
-            BackupCut.make(cut, of: members, pausesOthers: cut % 2 == 0, from: host.desk) {
-                outcome in
+            BackupCut.make(cut, of: members, tolerance, from: host.desk) { outcome in
                 let disks = self?.cluster.pinnedDisks.removeValue(forKey: cut) ?? [:]
-                guard let self, case .made = outcome else { return }
+                guard let self, case .made(_, let members) = outcome else { return }
                 self.dueNs = 0
                 let backup = Restored(
                     startNs: startNs, endNs: self.cluster.timeNs,

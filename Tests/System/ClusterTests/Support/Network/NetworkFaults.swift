@@ -15,6 +15,15 @@ struct NetworkFaults: Sendable {
     /// A firewall drops the packets of a connection that was idle for so long. Only in namespaces.
     var idleSecondsMax: Int?
 
+    /// Packets arrive so many milliseconds late. Only in a `ProxyNetwork`.
+    private(set) var delaysMs: [Way: UInt64] = [:]
+
+    static func delay(ms: UInt64, from senders: [Int], to receivers: [Int]) -> NetworkFaults {
+        var faults = NetworkFaults()
+        for way in ways(from: senders, to: receivers) { faults.delaysMs[way] = ms }
+        return faults
+    }
+
     /// The senders' packets do not reach the receivers; those of the receivers arrive.
     static func cut(from senders: [Int], to receivers: [Int]) -> NetworkFaults {
         var faults = NetworkFaults()

@@ -148,7 +148,7 @@ private final class ProxyConnection {
         }
         for index in lanes.indices where !isClosed {
             if ready.contains(lanes[index].source), canRead(lanes[index], faults) {
-                read(&lanes[index], faults.lossPercent)
+                read(&lanes[index], faults)
             }
             while canWrite(lanes[index], faults), write(&lanes[index]) {}
             let lane = lanes[index]
@@ -156,13 +156,15 @@ private final class ProxyConnection {
         }
     }
 
-    private func read(_ lane: inout Lane, _ lossPercent: Int) {
+    private func read(_ lane: inout Lane, _ faults: NetworkFaults) {
         switch ProxySocket.receive(lane.source) {
         case .nothing: return
         case .ended: lane.isAtEnd = true
         case .bytes(let bytes):
-            var dueNs = lane.chunks.last?.dueNs ?? 0
-            if Int.random(in: 0..<100, using: &random) < lossPercent {
+            let delayNs = faults.delaysMs[lane.way, default: 0] * 1_000_000
+            var dueNs = max(
+                lane.chunks.last?.dueNs ?? 0, DispatchTime.now().uptimeNanoseconds + delayNs)
+            if Int.random(in: 0..<100, using: &random) < faults.lossPercent {
                 dueNs = max(dueNs, DispatchTime.now().uptimeNanoseconds + Self.retransmissionNs)
             }
             lane.size += bytes.count
