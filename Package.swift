@@ -357,7 +357,8 @@ let package = Package(
             "Simulator",
             [
                 "AntiEntropy", "Causality", "Commands", "Consensus", "ControlPlane", "Engine",
-                "Essentials", "Hashing", "Histories", "Injection", "Jobs", "Membership", "Objects",
+                "EngineInterface", "Essentials", "Hashing", "Histories", "Injection", "Jobs",
+                "Membership", "Objects",
                 "PeerProtocol", "Placement", "Query", "RESP", "Records", "ScriptInterface",
                 "Search", "Sessions",
             ]

@@ -8,7 +8,7 @@ public protocol JobHost: TaskHost {
     var valueSizeMax: Int { get }
 
     /// Fills the page with this node's records, on a worker. The result is nil if they cannot be
-    /// read, or are not verified.
+    /// read.
     func read(_ page: JobPage, done: @escaping (JobPage?) -> Void)
     func startScript(_ source: [UInt8], arguments: [[UInt8]], replyBytesMax: Int)
         throws(CommandFailure) -> any JobScript

@@ -4,7 +4,7 @@ internal import MartletEssentials
 internal import MartletMembership
 internal import MartletObjects
 public import MartletPlacement
-public import MartletRecords
+internal import MartletRecords
 
 /// The live keys that one replica has in a range of positions, as far as their names match a job.
 public struct JobPage: Sendable {
@@ -79,10 +79,10 @@ public struct JobPage: Sendable {
         return true
     }
 
-    /// Call it last, with the keys that had writes in this node's logs before it read the page.
-    /// Such a write may be acknowledged although no follower has applied it, so the key is made to
-    /// differ from every replica's, and is read through its leader.
-    public mutating func dispute(_ keys: [ObjectKey]) {
+    /// Call it last, with the keys that had pending writes before this node read the page.
+    /// Such a write may be acknowledged although no replica has merged it, so the key is made to
+    /// differ from every replica's, and gets a quorum read.
+    mutating func dispute(_ keys: [ObjectKey]) {
         disputed = Set(
             keys.filter { key in spec.selects(key) && next.map { key.position < $0 } ?? true })
         guard !disputed.isEmpty else { return }

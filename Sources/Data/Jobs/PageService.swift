@@ -67,13 +67,16 @@ final class PageService {
         let empty = JobPage(
             request.spec, positions: request.positions, recordsMax: recordsMax,
             flushed: Timestamp(rawValue: host.topology.flushStamp), nowMs: host.now.wallMs)
-        host.read(empty) { page in
-            guard let page, !page.isDamaged else {
-                return failed(.retry("a replica cannot read its keys, or is unverified"))
+        let unreadable = Reply.retry("a replica cannot read its keys, or is unverified")
+        host.gatherPendingKeys(in: request.positions) { [host] pending in
+            guard let pending else { return failed(unreadable) }
+            host.read(empty) { page in
+                guard var page, !page.isDamaged else { return failed(unreadable) }
+                // A partition that was dropped before the worker read it would look empty.
+                guard isHeld() else { return failed(Self.notHeld) }
+                page.dispute(pending)
+                done(page)
             }
-            // A partition that was dropped before the worker read it would look empty.
-            guard isHeld() else { return failed(Self.notHeld) }
-            done(page)
         }
     }
 

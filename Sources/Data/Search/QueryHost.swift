@@ -1,7 +1,6 @@
 public import MartletEngineInterface
 public import MartletEssentials
 public import MartletObjects
-public import MartletPlacement
 internal import MartletQuery
 public import MartletRecords
 
@@ -9,12 +8,7 @@ public import MartletRecords
 public protocol QueryHost: TaskHost {
     /// That of `topology`, which takes long to copy.
     var epoch: UInt64 { get }
-    /// False while some partition of this node is unverified.
-    var isVerified: Bool { get }
     func fitness(of node: NodeNumber) -> Fitness
-    /// The keys with writes in this node's partition logs, which its store may lack.
-    func gatherLoggedKeys(
-        in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]) -> Void)
 }
 
 /// A node's database, as its workers read it.

@@ -38,6 +38,23 @@ extension ClusterScenarios.IndexScenarios {
         .array([.integer(total)] + years.map { .bulk("book:\($0)") })
     }
 
+    /// The query reads the two replicas that still hold the write as an intent.
+    @Test func `a query sees writes that its replicas do not yet know to be chosen`() throws {
+        let network = try ProxyNetwork(nodes: 3)
+        let cluster = try Cluster(nodes: 3, on: network)
+        try createIndex(cluster[0])
+        try waitUntilBuilt(cluster.nodes)
+        network.apply(.delay(ms: 40, from: [0], to: [1, 2]))
+        for year in 0..<12 {
+            let (key, reader) = ("book:\(year)", cluster[1 + year % 2])
+            let book = #"{"shelf":"s3","year":\#(year)}"#
+            #expect(try cluster[0].call("JSON.SET", key, "$", book) == .ok)
+            #expect(try search(reader) == result(1, year))
+            #expect(try cluster[0].call("DEL", key) == .integer(1))
+            #expect(try search(reader) == result(0))
+        }
+    }
+
     private func waitUntilBuilt(_ nodes: [Server]) throws {
         try wait(for: "the backfill") {
             try nodes.allSatisfy { try $0.martletctl("indexes").output.contains("100.0 %") }

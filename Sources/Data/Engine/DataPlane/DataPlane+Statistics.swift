@@ -28,6 +28,16 @@ extension DataPlane {
         return count
     }
 
+    /// Of this shard's partitions that the node speaks for: what `DBSIZE` adds up over the members.
+    public func ledKeyCount(in topology: Topology, nowMs: UInt64) -> KeyCount {
+        let (status, own) = (maintenanceStatus, context.settings.node)
+        let led = topology.partitioning.all.filter {
+            context.isOfThisShard($0) && topology.isLed($0, by: own, canReach: canReach)
+                && !status.withholds($0)
+        }
+        return keyCount(of: led, nowMs: nowMs)
+    }
+
     /// How many keys of each partition have a value.
     public var valueCounts: [Int] {
         context.routing.partitioning.all.map { store.trees.whole.estimate(of: $0).total.values }
@@ -135,7 +145,7 @@ extension DataPlane {
     }
 
     /// The keys with writes in this shard's partition logs or intents, which its store may lack.
-    public func loggedKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
+    public func pendingKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
         coordination.logs.writtenKeys(in: positions)
             + (store.acceptor.keys + coordination.locks.intents.keys).filter {
                 positions.contains($0.position)
@@ -144,9 +154,7 @@ extension DataPlane {
 
     /// What a page of `scan` need not read of this shard's partitions.
     public func skips(of scan: PageScan) -> ScanSkips {
-        var skips = ScanSkips(scan, store.trees.whole, store.vnodes, context)
-        skips.loggedKeys = loggedKeys(in: scan.positions)
-        return skips
+        ScanSkips(scan, store.trees.whole, store.vnodes, context)
     }
 
     /// Partitions that are not served because they are unverified.

@@ -26,7 +26,7 @@ public struct PageScan: Sendable {
     public struct Page: Sendable, Equatable {
         public var keys: [[UInt8]] = []
         /// Keys that a read must decide about: only some of the responding replicas have listed
-        /// them, or one has a write of them in its log.
+        /// them, or one has a pending write of them.
         package var disputed: [[UInt8]] = []
         /// Where the next page starts; nil if all positions have been read.
         public var next: ScanCursor?

@@ -1,6 +1,7 @@
 public import MartletCommands
 public import MartletEssentials
 public import MartletMembership
+public import MartletPlacement
 public import MartletRESP
 public import MartletRecords
 
@@ -25,6 +26,9 @@ public protocol TaskHost: AnyObject {
     func run(
         _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
         done: @escaping (Reply) -> Void)
+    /// Must precede a read of this node's store: see `ClientDesk.gatherPendingKeys`.
+    func gatherPendingKeys(
+        in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]?) -> Void)
     /// Runs `work` on a worker. The result is nil if too much work waits.
     func compute<Value: Sendable>(
         _ work: @escaping @Sendable () -> Value, done: @escaping (Value?) -> Void)

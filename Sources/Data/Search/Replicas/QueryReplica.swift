@@ -96,17 +96,16 @@ final class QueryReplica {
         else {
             return done(.failure(failure(.moved)))
         }
-        // It would show that there is nothing where something is lost.
-        guard host.isVerified else { return done(.failure(failure(.unreadable))) }
         var order = given
         order.flushStamp = map.topology.flushStamp
         order.spansRegions = map.topology.regions.areSeveral
-        host.gatherLoggedKeys(in: order.positions) { [self, order, indexes] logged in
+        host.gatherPendingKeys(in: order.positions) { [self, order, indexes] pending in
+            guard let pending else { return done(.failure(failure(.unreadable))) }
             host.compute {
                 let view = indexes.view(of: task.indexID)
                 var reader = CandidateReader(order, view, indexes.limits)
                 return (
-                    reader.read(disputing: logged).map { use(reader.order, $0) }, view.resetEpoch
+                    reader.read(disputing: pending).map { use(reader.order, $0) }, view.resetEpoch
                 )
             } done: { [self] found in
                 guard let (result, resetEpoch) = found else {

@@ -4,6 +4,7 @@ public import MartletEssentials
 public import MartletJobs
 public import MartletMembership
 public import MartletPeerProtocol
+public import MartletPlacement
 public import MartletRESP
 public import MartletRecords
 

@@ -37,6 +37,7 @@ public final class ClientDesk {
     var ownRequests = OwnRequests()
     /// Who waits for another thread. They stay here so that no other thread releases them.
     var resumptions: [UInt64: (Reply) -> Void] = [:]
+    var gatherings: [UInt64: (any Sendable) -> Void] = [:]
     var lastResumption: UInt64 = 0
     let frequencies = KeyFrequencies()
 
@@ -162,7 +163,7 @@ public final class ClientDesk {
         (scheduler, batches) = (TransactionScheduler(self), RequestBatches(self))
         (longCommands, pause, scripts) = (LongCommands(), ClientPause(), ScriptDesk(self))
         barrier = WriteBarrier(self)
-        (calls, ownRequests, resumptions) = (PeerCalls(), OwnRequests(), [:])
+        (calls, ownRequests, resumptions, gatherings) = (PeerCalls(), OwnRequests(), [:], [:])
         (monitors, subscribers, trackers, cancelPauseTimer) = ([], [:], [:], nil)
     }
 

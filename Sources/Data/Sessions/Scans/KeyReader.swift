@@ -168,11 +168,19 @@ public final class KeyReader {
         guard let part = scan.part(heldBy: host.number, in: host.topology) else {
             return done(.notHeld)
         }
-        host.readHeld(part) { [weak self] answer in
-            guard let self, case .page(let page) = answer else { return done(answer) }
-            // A partition that was dropped before the worker read it would look empty.
-            guard part.isHeld(by: host.number, in: host.topology) else { return done(.notHeld) }
-            done(.page(scan.page(page, of: part)))
+        desk.gatherPendingKeys(in: part.positions) { [weak self] pending in
+            guard let self, let pending else { return done(.unreadable) }
+            host.readHeld(part) { [weak self] answer in
+                guard let self, case .page(var page) = answer else { return done(answer) }
+                // A partition that was dropped before the worker read it would look empty.
+                guard part.isHeld(by: host.number, in: host.topology) else { return done(.notHeld) }
+                page.disputed = pending.filter { key in
+                    page.next.map { ScanCursor(before: key.position) < $0 } ?? true
+                        && key.database == scan.database && scan.match?.matches(key.bytes) ?? true
+                }
+                .map(\.bytes)
+                done(.page(scan.page(page, of: part)))
+            }
         }
     }
 

@@ -19,17 +19,7 @@ final class ShardJobs: ShardTasks, JobHost {
     var valueSizeMax: Int { shard.configuration.valueBytesMax }
 
     func read(_ page: JobPage, done: @escaping (JobPage?) -> Void) {
-        let services = shard.services
-        // It would show that there is nothing where something is lost.
-        guard isVerified else { return done(nil) }
-        gatherLoggedKeys(in: page.positions) { [self] logged in
-            compute(
-                {
-                    var filled = Self.fill(page, services)
-                    filled?.dispute(logged)
-                    return filled
-                }, done: { done($0 ?? nil) })
-        }
+        compute({ [services = shard.services] in Self.fill(page, services) }) { done($0 ?? nil) }
     }
 
     private static func fill(_ empty: JobPage, _ services: NodeServices) -> JobPage? {

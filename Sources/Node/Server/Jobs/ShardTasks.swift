@@ -22,7 +22,6 @@ class ShardTasks: QueryHost {
     var rules: ConsistencyRules { shard.rules }
     var now: Now { shard.now }
     var isEpochConfirmed: Bool { shard.isEpochConfirmed }
-    var isVerified: Bool { shard.services.isVerified }
 
     func canReach(_ node: NodeNumber) -> Bool { shard.canReach(node) }
 
@@ -57,13 +56,7 @@ class ShardTasks: QueryHost {
         if !isAccepted { done(nil) }
     }
 
-    func gatherLoggedKeys(
-        in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]) -> Void
-    ) {
-        guard shard.topology.linearizable.isUsed else { return done([]) }
-        let confined = Confined(done, to: shard.loop)
-        shard.services.gather(origin: shard.index, { $0.dataPlane.loggedKeys(in: positions) }) {
-            _, parts in confined.value(Array(parts.joined()))
-        }
-    }
+    func gatherPendingKeys(
+        in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]?) -> Void
+    ) { shard.clients.gatherPendingKeys(in: positions, done: done) }
 }

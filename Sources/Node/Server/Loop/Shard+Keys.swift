@@ -8,7 +8,6 @@ internal import MartletPlatform
 internal import MartletRESP
 internal import MartletRecords
 internal import MartletStorage
-internal import Synchronization
 
 /// What reading many keys needs: see `KeyReader`.
 extension Shard {
@@ -16,11 +15,14 @@ extension Shard {
         .error("OVERLOADED", .notDone, "the disk I/O queue is full"))
 
     var shardCount: Int { services.shardCount }
+    var isVerified: Bool { services.isVerified }
+
+    func pendingKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
+        dataPlane.pendingKeys(in: positions)
+    }
 
     func readHeld(_ scan: PageScan, done: @escaping (ScanAnswer) -> Void) {
         let services = services
-        // It would show that there is nothing where something is lost.
-        guard services.gaps.load(ordering: .relaxed) == 0 else { return done(.unreadable) }
         let mailbox = services.mailboxes[index]
         let done = Confined(done, to: loop)
         let flushed = Timestamp(rawValue: topology.flushStamp)

@@ -16,13 +16,7 @@ extension Shard: UpkeepHost {
     }
 
     /// Of those that the node speaks for: what DBSIZE and INFO add up over the members.
-    var ledKeyCount: KeyCount {
-        let healing = dataPlane.maintenanceStatus
-        let led = topology.partitioning.all.filter {
-            owns($0) && clients.keyReader.leads($0) && !healing.withholds($0)
-        }
-        return dataPlane.keyCount(of: led, nowMs: services.clock.nowMs())
-    }
+    var ledKeyCount: KeyCount { dataPlane.ledKeyCount(in: topology, nowMs: services.clock.nowMs()) }
 
     func owns(_ partition: PartitionID) -> Bool {
         isOfThisShard(partition) && topology.holders(of: partition).contains(number)

@@ -25,9 +25,6 @@ final class LoopQueries: QueryHost {
     var rules: ConsistencyRules { process.shards[place.shard].rules }
     var now: Now { host.now }
     var isEpochConfirmed: Bool { host.isEpochConfirmed }
-    var isVerified: Bool {
-        process.shards.indices.allSatisfy { process.shards[$0].plane.readUnverifiedCount() == 0 }
-    }
 
     func canReach(_ node: NodeNumber) -> Bool { host.canReach(node) }
 
@@ -60,7 +57,7 @@ final class LoopQueries: QueryHost {
         cluster.plan(.due(place, work), inNs: cluster.random.durationNs(upToMs: msMax))
     }
 
-    func gatherLoggedKeys(
-        in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]) -> Void
-    ) { done(process.shards.flatMap { $0.plane.loggedKeys(in: positions) }) }
+    func gatherPendingKeys(
+        in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]?) -> Void
+    ) { host.desk.gatherPendingKeys(in: positions, done: done) }
 }

@@ -74,14 +74,16 @@ final class NodeJobs: JobHost {
         }
     }
 
+    func gatherPendingKeys(
+        in positions: ClosedRange<Position>, done: @escaping ([ObjectKey]?) -> Void
+    ) { process.sessions.hosts[0].desk.gatherPendingKeys(in: positions, done: done) }
+
     func read(_ empty: JobPage, done: @escaping (JobPage?) -> Void) {
         var page = empty
         let records = cluster[place.node].disk.records
         for key in records.keys where page.positions.contains(key.position) {
             guard page.add(RecordKey.head(of: key), records[key] ?? []) else { break }
         }
-        let shards = cluster[place.node].process?.shards ?? []
-        page.dispute(shards.flatMap { $0.plane.loggedKeys(in: empty.positions) })
         workerFreeNs =
             max(workerFreeNs, cluster.timeNs) + UInt64(page.recordCount)
             * cluster.options.jobRecordNs

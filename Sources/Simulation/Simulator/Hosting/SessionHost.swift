@@ -178,6 +178,14 @@ final class SessionHost: ClientHost {
 
     var cutState: CutState { state.plane.cutState }
 
+    var isVerified: Bool {
+        process.shards.indices.allSatisfy { process.shards[$0].plane.readUnverifiedCount() == 0 }
+    }
+
+    func pendingKeys(in positions: ClosedRange<Position>) -> [ObjectKey] {
+        state.plane.pendingKeys(in: positions)
+    }
+
     func takeSnapshot(done: @escaping (Reply) -> Void) -> Bool { false }
 
     func pinFiles(for cut: UInt64, done: @escaping @Sendable (Reply) -> Void) {

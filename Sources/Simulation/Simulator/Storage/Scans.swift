@@ -63,13 +63,8 @@ struct Scans {
     func countLed(by index: Int) -> KeyCount {
         let shards = cluster[index].process?.shards ?? []
         var count = KeyCount.none
-        for (number, shard) in shards.enumerated() {
-            let led = shard.topology.partitioning.all.filter {
-                shard.topology.partitioning.shard(of: $0, among: shards.count) == number
-                    && shard.topology.isLed(
-                        $0, by: cluster[index].number, canReach: shard.plane.canReach)
-            }
-            count.add(shard.plane.keyCount(of: led, nowMs: cluster.now(index).wallMs))
+        for shard in shards {
+            count.add(shard.plane.ledKeyCount(in: shard.topology, nowMs: cluster.now(index).wallMs))
         }
         return count
     }

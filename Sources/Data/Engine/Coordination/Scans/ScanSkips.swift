@@ -15,13 +15,10 @@ public struct ScanSkips: Sendable {
 
     /// Disjoint, in no order.
     private var ranges: [ClosedRange<Position>] = []
-    /// Keys with writes in this node's partition logs. The disk does not decide about them, so a
-    /// page reports them as disputed.
-    var loggedKeys: [ObjectKey] = []
 
     /// Combines the skips of all shards.
     public init(joining parts: [ScanSkips]) {
-        (ranges, loggedKeys) = (parts.flatMap(\.ranges), parts.flatMap(\.loggedKeys))
+        ranges = parts.flatMap(\.ranges)
     }
 
     /// The skips of one shard, as far as the page can reach.
@@ -104,11 +101,6 @@ public struct ScanSkips: Sendable {
             page.next = more.next
             if more.next != nil { break }
         }
-        page.disputed = loggedKeys.filter { key in
-            page.next.map { ScanCursor(before: key.position) < $0 } ?? true
-                && key.database == scan.database && scan.match?.matches(key.bytes) ?? true
-        }
-        .map(\.bytes)
         return .page(page)
     }
 
