@@ -6,7 +6,7 @@ struct WriteNeeds: Sendable {
     /// In ascending order of the disk space that it takes.
     enum Space: Comparable, Sendable {
         case deletion
-        /// It removes elements.
+        /// It removes elements, or stores what is left of a document's value.
         case removal
         /// It changes the key's TTL.
         case expiry
@@ -31,7 +31,10 @@ struct WriteNeeds: Sendable {
         switch mutation {
         case .plain(.assign), .plain(.increment), .plain(.incrementDecimal), .imported:
             self.init(.growth)
-        case .plain(.replace): self.init(operation.mayUseReserve ? .bookkeeping : .growth)
+        case .plain(.replace) where operation.mayUseReserve: self.init(.bookkeeping)
+        case .plain(.replace):
+            self.init(operation.removesData ? .removal : .growth)
+            consumes = operation.removesData
         case .dynamo(let value, _): self.init(value == nil ? .deletion : .growth)
         case .plain(.delete): self.init(.deletion)
         case .plain(.vacate):
@@ -46,7 +49,7 @@ struct WriteNeeds: Sendable {
         if operation.mayUseReserve {
             self.init(.bookkeeping, isPartial: true)
             consumes = !operation.isDecision && !operation.isReinsertion
-        } else if edits.isRemoval {
+        } else if edits.isRemoval || operation.removesData {
             self.init(.removal, isPartial: true)
             consumes = true
         } else {
