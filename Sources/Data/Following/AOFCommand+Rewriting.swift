@@ -78,11 +78,11 @@ extension AOFCommand {
         return databases.flatMap { database in names.map { SourceKey($0, in: database) } }
     }
 
-    /// Whether it is a `JSON.SET` with `FPHA FP16` or `FPHA BF16`, an option that Martlet ignores.
-    var roundsToHalfPrecision: Bool {
+    /// Whether it is a `JSON.SET` with an `FPHA` that Martlet refuses.
+    var roundsNumbers: Bool {
         name == "json.set"
             && arguments.indices.dropFirst(4).contains {
-                ["fp16", "bf16"].contains(keyword(at: $0))
+                ["fp16", "bf16", "fp32"].contains(keyword(at: $0))
             }
     }
 

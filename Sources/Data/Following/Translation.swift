@@ -80,7 +80,7 @@ public enum Translation: Sendable, Equatable {
             self = .refused(reason: "\(name) also uses an excluded key", key: included)
         } else if command.lookupPrefixes.contains(where: selection.mayExcludeKey) {
             self = .refused(reason: "\(name) may read an excluded key", key: keys.last)
-        } else if command.roundsToHalfPrecision {
+        } else if command.roundsNumbers {
             self = .refused(reason: "\(name) rounds its numbers", key: included)
         } else {
             command.makeExpiryAbsolute(nowMs: Int64(clamping: arrivalMs))

@@ -2,7 +2,8 @@ internal import MartletEssentials
 
 /// A number of a document. As in Redis, `3` and `3.0` have different types.
 public enum JSONNumber: Sendable, Equatable {
-    case integer(Int64)
+    /// From `Int64.min` to `UInt64.max`.
+    case integer(Int128)
     /// Finite.
     case real(Double)
 
@@ -10,7 +11,12 @@ public enum JSONNumber: Sendable, Equatable {
 
     init(_ bytes: [UInt8], in range: Range<Int>) {
         if let integer = Int64(decimal: bytes, in: range) {
-            self = .integer(integer)
+            self = .integer(Int128(integer))
+        } else if range.count >= 19,
+            bytes[range].allSatisfy({ $0 &- UInt8(ascii: "0") < 10 }),
+            let integer = UInt64(String(decoding: bytes[range], as: UTF8.self))
+        {
+            self = .integer(Int128(integer))
         } else {
             self = .real(
                 Self.quotient(bytes, in: range, digitsBelow: 1 << 53)
@@ -48,9 +54,21 @@ public enum JSONNumber: Sendable, Equatable {
         }
     }
 
+    /// Compares the exact values, whatever their types.
+    func isLess(than other: JSONNumber) -> Bool {
+        guard value == other.value, let whole, let other = other.whole else {
+            return value < other.value
+        }
+        return whole < other
+    }
+
+    private var whole: Int128? {
+        if case .integer(let integer) = self { integer } else { Int128(exactly: value) }
+    }
+
     /// The shortest text that reads back as the same number, in Redis' notation.
     public var text: [UInt8] {
-        if case .integer(let integer) = self { return [UInt8](decimal: integer) }
+        if case .integer(let integer) = self { return Array(String(integer).utf8) }
         let real = value
         let parts = real.magnitude.description.split(separator: "e")
         guard parts.count == 2, let exponent = Int(parts[1]) else {

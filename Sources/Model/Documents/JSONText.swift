@@ -168,9 +168,9 @@ public struct JSONText: Sendable, Equatable {
         switch kind {
         case .null, .boolean, .string: return false
         case .number:
-            let (left, right) = (number(value), other.number(theirs))
-            if case (.integer, .integer) = (left, right) { return left == right }
-            return convertsNumbers ? left?.value == right?.value : left == right
+            guard let left = number(value), let right = other.number(theirs) else { return false }
+            return convertsNumbers
+                ? !left.isLess(than: right) && !right.isLess(than: left) : left == right
         case .array, .object:
             guard count(of: value) == other.count(of: theirs) else { return false }
             return zip(sortedChildren(of: value), other.sortedChildren(of: theirs)).allSatisfy {

@@ -204,10 +204,7 @@ public struct PathEvaluator {
         }
         guard let first = left.text.number(left.range), let second = right.text.number(right.range)
         else { return false }
-        if case (.integer(let first), .integer(let second)) = (first, second) {
-            return first < second
-        }
-        return first.value < second.value
+        return first.isLess(than: second)
     }
 }
 

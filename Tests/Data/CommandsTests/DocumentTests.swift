@@ -157,12 +157,45 @@ import Testing
             """)
     }
 
+    @Test mutating func `integers are exact, and an overflow changes nothing`() {
+        let text = "[1,9223372036854775807,-9223372036854775808,9223372036854775809]"
+        expect(
+            """
+            JSON.SET d $ \(text) → OK
+            JSON.NUMINCRBY d $[0,1] 1 → overflow
+            JSON.NUMINCRBY d [2] -1 → overflow
+            JSON.NUMINCRBY d $[3] 1 → overflow
+            JSON.NUMMULTBY d $[0,2] -1 → overflow
+            JSON.NUMMULTBY d $[3] 18446744073709551615 → overflow
+            JSON.NUMMULTBY d $.* 1e300 → overflow
+            JSON.GET d → \(text)
+            JSON.GET d $[?(@>9223372036854775808)] → [9223372036854775809]
+            JSON.GET d $[?(@==9223372036854775808.0)] → []
+            JSON.ARRINDEX d . 9223372036854775808 → -1
+            JSON.RESP d [3] → 9223372036854775809
+            JSON.NUMINCRBY d $[3] -3 → [9223372036854775806]
+            """)
+    }
+
+    @Test mutating func `no argument is ignored`() {
+        expect(
+            """
+            JSON.SET d $ [0.1,2] FPHA FP16 → FPHA
+            JSON.SET d $ [0.1,2] FPHA FP64 → OK
+            JSON.ARRPOP d $ first → integer
+            JSON.ARRPOP d $ 0 1 → syntax
+            JSON.DEL d $[0] $[1] → wrong number
+            JSON.CLEAR d $[0] $[1] → wrong number
+            JSON.TYPE d $[0] $[1] → wrong number
+            JSON.GET d → [0.1,2]
+            """)
+    }
+
     @Test mutating func `integers and errors are those of Redis`() {
         expect(
             """
             JSON.SET d $ [9223372036854775807,9223372036854775808] → OK
             JSON.TYPE d $.* → (integer integer)
-            JSON.NUMINCRBY d $[0] 1 → [-9223372036854775808]
             JSON.ARRLEN d [0] → WRONGTYPE Path '[0]' does not exist or not an array
             JSON.TOGGLE d [2] → ERR Path '[2]' does not exist or not a bool
             SET s 1 → OK

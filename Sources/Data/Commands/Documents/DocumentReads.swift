@@ -80,9 +80,6 @@ enum DocumentReads {
     }
 
     static func index(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        guard arguments.argumentCount <= 6 else {
-            throw CommandFailure("ERR wrong number of arguments for 'json.arrindex' command")
-        }
         let (path, wanted) = (try arguments.path(2), try arguments.json(3))
         let (start, stop) = (try arguments.arrayIndex(4, or: 0), try arguments.arrayIndex(5, or: 0))
         return inspect(.array, at: path, absence: .noValue(at: path), namesKind: true) {
@@ -203,7 +200,8 @@ extension DocumentDraft {
 
 extension JSONNumber {
     var reply: Reply {
-        if case .integer(let integer) = self { .integer(integer) } else { .double(value) }
+        guard case .integer(let integer) = self else { return .double(value) }
+        return Int64(exactly: integer).map(Reply.integer) ?? .bulk(text)
     }
 }
 

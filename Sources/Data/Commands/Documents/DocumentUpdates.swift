@@ -7,16 +7,17 @@ enum DocumentUpdates {
     // MARK: Scalars
 
     static func increment(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try calculate(arguments, { $0 &+ $1 }, { $0 + $1 })
+        try calculate(arguments, { $0.addingReportingOverflow($1) }, { $0 + $1 })
     }
 
     static func multiply(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
-        try calculate(arguments, { $0 &* $1 }, { $0 * $1 })
+        try calculate(arguments, { $0.multipliedReportingOverflow(by: $1) }, { $0 * $1 })
     }
 
-    /// As in Redis, integers wrap around.
+    /// As with `INCR`, an integer result must fit 64 bits with a sign.
     private static func calculate(
-        _ arguments: ArgumentList, _ onIntegers: @escaping @Sendable (Int64, Int64) -> Int64,
+        _ arguments: ArgumentList,
+        _ onIntegers: @escaping @Sendable (Int128, Int128) -> (Int128, overflow: Bool),
         _ onReals: @escaping @Sendable (Double, Double) -> Double
     ) throws(CommandFailure) -> KeyOperation {
         let (path, given) = (try arguments.path(2), try arguments.json(3))
@@ -26,7 +27,7 @@ enum DocumentUpdates {
         // RESP2 has the results as JSON, and RESP3 as an array even for a legacy path.
         let reply: @Sendable ([Reply]) -> Reply = { results in
             let texts = results.map { result -> [UInt8] in
-                if case .integer(let integer) = result { return JSONNumber.integer(integer).text }
+                if case .integer(let integer) = result { return [UInt8](decimal: integer) }
                 if case .double(let real) = result { return JSONNumber.real(real).text }
                 return Array("null".utf8)
             }
@@ -39,7 +40,12 @@ enum DocumentUpdates {
             let number = text.number(value) ?? .integer(0)
             var result = JSONNumber.real(onReals(number.value, operand.value))
             if case (.integer(let left), .integer(let right)) = (number, operand) {
-                result = .integer(onIntegers(left, right))
+                guard case (let exact, false) = onIntegers(left, right),
+                    Int64(exactly: exact) != nil
+                else {
+                    throw CommandFailure("ERR numeric overflow: result is not a 64-bit integer")
+                }
+                result = .integer(exact)
             }
             guard result.value.isFinite else {
                 throw CommandFailure("ERR numeric overflow: result is not a number")
@@ -106,8 +112,8 @@ enum DocumentUpdates {
         guard arguments.argumentCount < 4 || arguments.keyword(2) != "format" else {
             throw CommandFailure("ERR FORMAT is not supported")
         }
-        // As in Redis, an index that is no integer means the last element.
-        let (path, index) = (try arguments.path(2), (try? arguments.arrayIndex(3, or: -1)) ?? -1)
+        guard arguments.argumentCount <= 4 else { throw .syntax }
+        let (path, index) = (try arguments.path(2), try arguments.arrayIndex(3, or: -1))
         return update(.array, at: path, arguments) { text, value, _ in
             let count = text.count(of: value)
             guard count > 0 else { return (.null, []) }

@@ -13,11 +13,11 @@ enum DocumentWrites {
             switch arguments.keyword(index) {
             case .nx where condition == .always: condition = .ifAbsent
             case .xx where condition == .always: condition = .ifPresent
-            // It asks Redis to store numbers with less precision, to save memory.
+            // It asks Redis to round the numbers of arrays.
             case "fpha" where index + 1 < arguments.argumentCount:
                 index += 1
-                guard ["fp16", "bf16", "fp32", "fp64"].contains(arguments.keyword(index)) else {
-                    throw CommandFailure("ERR FPHA must be FP16, BF16, FP32 or FP64")
+                guard arguments.keyword(index) == "fp64" else {
+                    throw CommandFailure("ERR an FPHA other than FP64 is not supported")
                 }
             case "format" where index + 1 < arguments.argumentCount:
                 index += 1
