@@ -433,7 +433,10 @@ let package = Package(
         tests("QueryTests", ["Essentials", "Query", "RESP", "Records"]),
         tests(
             "SearchTests",
-            ["Commands", "Injection", "Membership", "Placement", "RESP", "Simulator"]),
+            [
+                "Commands", "Injection", "Membership", "Placement", "Query", "RESP", "Search",
+                "Simulator",
+            ]),
         tests(
             "JobsTests",
             ["Commands", "Essentials", "Jobs", "Placement", "RESP", "Records", "Simulator"]),

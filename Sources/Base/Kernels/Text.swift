@@ -62,11 +62,14 @@ public func generalFormat(_ value: Double, digits: Int32) -> [UInt8] {
     /// By `strptime`; nil if the text does not begin as the pattern says.
     public static func seconds(in text: [UInt8], pattern: [UInt8]) -> Int? {
         var parts = unsafe tm()
+        unsafe parts.tm_mday = 1
         let (text, pattern) = (
             (text + [0]).map(CChar.init(bitPattern:)), (pattern + [0]).map(CChar.init(bitPattern:))
         )
         guard unsafe strptime(text, pattern, &parts) != nil else { return nil }
-        return unsafe timegm(&parts)
+        // `timegm` ignores the offset that `%z` has read, and clears it.
+        let offset = unsafe parts.tm_gmtoff
+        return unsafe timegm(&parts) - offset
     }
 
     /// By `strftime`; nil if the text is empty, or longer than 1 KiB.

@@ -170,10 +170,14 @@ struct QueryFailure: Error, Sendable {
         case timedOut = 7
         /// Some keys take too long to compare with the query, at any replica.
         case tooExpensive = 8
+        /// See `Ranking.hasOverflowed`.
+        case sortKeysTooLarge = 9
     }
 
     static let tooExpensiveText =
         "the query has too many terms or wildcards for values of this size"
+    static let sortKeysText =
+        "the values that SORTBY compares exceed \(Ranking.sortKeysSizeMax) bytes: lower the LIMIT"
 
     let node: NodeNumber
     let cause: Cause
@@ -272,7 +276,7 @@ extension Hit {
         bytes.appendSized(Array(owner))
         bytes.appendLittleEndian(fingerprint)
         bytes.appendLittleEndian(score.bitPattern)
-        bytes.append(optional: distance) { $0.appendLittleEndian(Double($1).bitPattern) }
+        bytes.append(optional: distance) { $0.appendLittleEndian($1.bitPattern) }
         bytes.append(optional: sortKey) { $0.appendSized(Array($1)) }
     }
 
@@ -281,7 +285,7 @@ extension Hit {
             owner: reader.readSized()[...], fingerprint: reader.readLittleEndian(),
             score: reader.readDouble(),
             distance: reader.readOptional { reader throws(DecodingError) in
-                Float(try reader.readDouble())
+                try reader.readDouble()
             },
             sortKey: reader.readOptional { reader throws(DecodingError) in
                 try reader.readSized()[...]

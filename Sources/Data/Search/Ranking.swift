@@ -8,12 +8,15 @@ struct Hit: Sendable {
     /// Of the version that matches.
     let fingerprint: UInt64
     let score: Double
-    let distance: Float?
+    let distance: Double?
     var sortKey: ArraySlice<UInt8>?
 }
 
 /// Keeps the first of any number of hits, in bounded memory.
 struct Ranking: Sendable {
+    /// Of the sort keys of the hits that are kept.
+    static let sortKeysSizeMax = 64 << 20
+
     private let order: SearchRequest.Order
     private let isDescending: Bool
     /// Whether equal scores go by distance.
@@ -25,6 +28,9 @@ struct Ranking: Sendable {
     private var threshold: Hit?
     /// The last of the previous pass.
     private var previous: Hit?
+    private var sortKeysSize = 0
+    /// Whether the sort keys have exceeded their limit. It has no hits then.
+    private(set) var hasOverflowed = false
 
     /// For the hits from which a request's page is taken. With `KNN` they are the nearest, whatever
     /// they are sorted by afterwards.
@@ -47,15 +53,18 @@ struct Ranking: Sendable {
     }
 
     mutating func add(_ hit: Hit) {
-        guard countMax > 0, threshold.map({ precedes(hit, $0) }) ?? true,
+        guard countMax > 0, !hasOverflowed, threshold.map({ precedes(hit, $0) }) ?? true,
             previous.map({ precedes($0, hit) }) ?? true
         else { return }
         hits.append(hit)
-        if hits.count >= 2 * countMax + 16 { trim() }
+        sortKeysSize += hit.sortKey?.count ?? 0
+        if hits.count >= 2 * countMax + 16 || sortKeysSize > 2 * Self.sortKeysSizeMax { trim() }
     }
 
     mutating func trim() {
         hits = Array(hits.sorted(by: precedes).prefix(countMax))
+        sortKeysSize = hits.reduce(0) { $0 + ($1.sortKey?.count ?? 0) }
+        if sortKeysSize > Self.sortKeysSizeMax { (hits, hasOverflowed) = ([], true) }
         if hits.count == countMax { threshold = hits.last }
     }
 

@@ -41,13 +41,20 @@ public final class SearchService: QueryService {
         var options = Array(arguments.dropFirst(2))
         let schema: IndexSchema
         do { schema = try IndexSchema(options) } catch { throw CommandFailure(error) }
-        if let feature = schema.sixthLevelFeature { try requireLevel(for: feature) }
-        if replica.map.topology.featureLevel >= .sixth {
-            options.insert(IndexSchema.formatOption, at: 0)
+        if let option = schema.hasFormatOption ? "choosing a format" : schema.ignoredOption {
+            throw CommandFailure("ERR \(option) is not supported")
         }
+        if let feature = schema.sixthLevelFeature { try requireLevel(for: feature) }
+        options = Self.formatOptions(at: replica.map.topology.featureLevel) + options
         return IndexDefinition(
             token: token, name: arguments[1], isJSON: schema.isJSON, prefixes: schema.prefixes,
             arguments: options)
+    }
+
+    /// What the definition of a new index begins with.
+    public static func formatOptions(at level: FeatureLevel) -> [[UInt8]] {
+        level < .sixth
+            ? [] : [level < .seventh ? IndexSchema.secondFormat : IndexSchema.thirdFormat]
     }
 
     public func search(_ call: QueryCall, done: @escaping (Reply) -> Void) {

@@ -83,15 +83,15 @@ import Testing
         ("SORTBY 1 @city LOAD 1 n LIMIT 2 2", "[4 [city Rome n 2.5] [n 10]]"),
         ("SORTBY 2 @city DESC LOAD 1 n LIMIT 1 2", "[4 [city Oslo n 4] [city Oslo n 1]]"),
         ("FILTER exists(@low)&&@low=='rome' LOAD 1 low", "[2 [low Rome]]"),
-        ("LOAD * SORTBY 2 @n DESC MAX 1", "[4 [n 4 city Oslo tags c]]"),
+        ("LOAD * SORTBY 2 @n DESC MAX 1", "[4 [n 10 at 86461]]"),
         ("SORTBY 2 @n DESC MAX 1 LOAD *", "[4 [n 10 at 86461]]"),
         ("LIMIT 0 2 FILTER @n>2 SORTBY 1 @n", "[4 [n 2.5]]"),
         (
             "LOAD 1 at GROUPBY 0 REDUCE AVG 1 at AS a REDUCE FIRST_VALUE 3 at BY n AS b",
-            "[1 [a 21615.25 b 86461]]"
+            "[1 [a 86461 b nil]]"
         ),
         (
-            "GROUPBY 0 REDUCE MAX 1 city AS a REDUCE QUANTILE 2 city 1 AS b", "[1 [a 0 b 0]]"
+            "GROUPBY 0 REDUCE MAX 1 city AS a REDUCE QUANTILE 2 city 1 AS b", "[1 [a -inf b nan]]"
         ),
     ]
 
@@ -100,13 +100,56 @@ import Testing
         #expect(try run(steps) == expected)
     }
 
+    private static let reductions = [
+        ("AVG 1 v", "4 5 - -", "4.5"), ("AVG 1 v", "4 x 5", "4.5"), ("AVG 1 v", "-", "nan"),
+        ("SUM 1 v", "-", "0"), ("MIN 1 v", "- 3 x", "3"), ("MIN 1 v", "-", "inf"),
+        ("MAX 1 v", "1 inf", "inf"), ("STDDEV 1 v", "1 - 3 5", "2"),
+        ("MAX 1 v", "1700000000.123 1700000000.124", "1700000000.124"),
+        ("QUANTILE 2 v 0.07", (1...100).map(String.init).joined(separator: " "), "7"),
+    ]
+
+    /// A dash stands for a key without the field.
+    @Test(arguments: reductions)
+    func `a reducer takes only the numbers`(_ reducer: String, _ values: String, _ result: String)
+        throws
+    {
+        var aggregation = try aggregation(
+            "LOAD 1 v GROUPBY 0 REDUCE \(reducer) AS r",
+            of: values.split(separator: " ").map { $0 == "-" ? "n 0" : "v \($0)" })
+        #expect(Self.text(aggregation.takeReply(count: .max, in: .two)) == "[1 [r \(result)]]")
+    }
+
+    @Test(arguments: [
+        ("9007199254740992", "9007199254740993"), ("1700000000.123", "1700000000.124"),
+    ])
+    func `stored numbers keep their digits`(_ low: String, _ high: String) throws {
+        for (schema, form) in [("SCHEMA n", "n #"), ("ON JSON SCHEMA $.n AS n", #"{"n":#}"#)] {
+            var aggregation = try aggregation(
+                "GROUPBY 1 @n SORTBY 1 @n", schema: schema + " NUMERIC",
+                of: [high, low, high].map { form.replacing("#", with: $0) })
+            let reply = aggregation.takeReply(count: .max, in: .two)
+            #expect(Self.text(reply) == "[2 [n \(low)] [n \(high)]]")
+        }
+    }
+
+    @Test func `split keeps all parts`() throws {
+        let text = (1...2000).map(String.init).joined(separator: ",")
+        let steps = "LIMIT 0 1 APPLY split('\(text)') AS v GROUPBY 1 @v LIMIT 0 0"
+        #expect(try run(steps) == "[2000]")
+    }
+
     private static let expressions = [
-        ("1+2*3^2-7%4", "34"), ("1||0&&0", "0"), ("!1==2&&!0", "1"), ("-7.9%2.9", "-1"),
-        ("1%0.5", "nan"), ("1/3", "0.333333333333"), ("1/0", "nan"), ("-1e-2*-100", "1"),
+        ("1+2*3^2-7%4", "16"), ("2*3^2", "18"), ("2^3^2", "512"), ("2^-1*4", "2"), ("8/2/2", "2"),
+        ("-2^2", "4"), ("-(2)^2", "-4"), ("5-2^2", "1"), ("1||0&&0", "1"), ("0&&0||1", "1"),
+        ("!1==2&&!0", "1"), ("7.5%2", "1.5"), ("-7.5%2", "-1.5"), ("1e19%3", "1"), ("1%0", "nan"),
+        ("1/3", "0.333333333333"), ("-1/0", "-inf"), ("0/0", "nan"), ("-1E-2*-100+.5", "1.5"),
+        ("0/0==1||0/0<=1||0/0>=1", "0"), ("0/0!=0/0", "1"), ("''==0", "0"),
+        ("9007199254740993>9007199254740992", "1"), ("split('a,b')<split('a,c')", "1"),
+        ("parsetime('1970-01-01T02:00+0100','%FT%R%z')", "3600"), ("parsetime('1970','%Y')", "0"),
         ("!0&&2>'10'||0", "0"), ("'b'>'a'==1", "1"), ("floor(log2(9))+abs(-1)", "4"),
         ("upper(substr('abcdef',1,-2))", "BCD"), ("format('%s%%%s',1.5,\"x\\\"\")", "1.5%x\""),
         ("contains('aaa','aa')+startswith('ab','a')+strlen('ab')", "5"),
-        ("split('a,~b~,,~')", "[a b]"), ("substr('abc',-4,2)", ""), ("''+1", "1"),
+        ("split('a,~b~,,~')", "[a b]"), ("substr('abc',-4,2)", "ab"),
         (#"'a\b\.'"#, #"a\b."#), ("exists(NULL)", "1"), ("case(1,2,'a'+1)", "2"),
         ("parsetime('2018-01-31T16:45:44Z','%FT%TZ')", "1517417144"),
         ("parsetime('soon','%F')", "nil"), ("timefmt(-1)", "1969-12-31T23:59:59Z"),
@@ -126,7 +169,7 @@ import Testing
         ("APPLY @city AS v", "consider using EXISTS"), ("APPLY @city+1 AS v", "to a number"),
         ("APPLY 1+ AS v", "offset 2"),
         ("APPLY matched_terms() AS v", "'matched_terms' is not supported"),
-        ("APPLY nope() AS v", "Unknown function name 'nope'"), ("APPLY .5 AS v", "Syntax error"),
+        ("APPLY nope() AS v", "Unknown function name 'nope'"), ("WITHCOUNT", "WITHCOUNT is not"),
         ("APPLY abs() AS v", "Invalid arguments for function 'abs'"),
         ("GROUPBY 2 @n @n", "`n` specified more than once"), ("GROUPBY 0 LOAD *", "LOAD cannot"),
         ("LIMIT 0 1 APPLY 1 AS v SORTBY 1 @v", "is not supported"),

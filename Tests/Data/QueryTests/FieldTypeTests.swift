@@ -49,8 +49,20 @@ import Testing
             KeyContents(.array([.integer(0), .bulk("[[1],[2]]")]), isJSON: true))
         #expect(try IndexSchema(words(field)).row(of: contents).has(0))
         #expect(
-            try IndexSchema([IndexSchema.formatOption] + words(field)).row(of: contents).has(0)
+            try IndexSchema([IndexSchema.secondFormat] + words(field)).row(of: contents).has(0)
                 == isValid)
+    }
+
+    @Test(arguments: [
+        ("FLOAT64", "1e300", true), ("FLOAT16", "65504", true), ("FLOAT16", "70000", false),
+    ])
+    func `a vector has the range of its type`(_ type: String, _ number: String, _ isValid: Bool)
+        throws
+    {
+        let field = "ON JSON SCHEMA $ AS v VECTOR FLAT 6 TYPE \(type) DIM 1 DISTANCE_METRIC L2"
+        let contents = KeyContents(.array([.integer(0), .bulk("[\(number)]")]), isJSON: true)
+        let schema = try IndexSchema([IndexSchema.thirdFormat] + words(field))
+        #expect(schema.row(of: try #require(contents)).has(0) == isValid)
     }
 
     /// The bits of 3 and of 0.5.

@@ -90,6 +90,10 @@ import Testing
         #expect(try matches("$p", #"PARAMS 2 p Memories\.bob"#) == [2])
     }
 
+    @Test func `a parameter can exclude a bound`() throws {
+        #expect(try matches("@year:[$p inf]", "PARAMS 2 p (1999") == [1])
+    }
+
     @Test func `a vector range takes the squared distance`() throws {
         let origin = "PARAMS 2 q " + String(repeating: "\0", count: 8)
         #expect(try matches("@v:[VECTOR_RANGE 24 $q]", origin) == [0])

@@ -12,7 +12,7 @@ import Testing
     }
 
     private func schema(_ options: String = "", isOld: Bool = false) throws -> IndexSchema {
-        let format = isOld ? [] : [IndexSchema.formatOption]
+        let format = isOld ? [] : [IndexSchema.secondFormat]
         return try IndexSchema(format + words("SCHEMA t TEXT \(options) g TAG"))
     }
 
@@ -34,7 +34,9 @@ import Testing
         // Redis stems no word of a text that has three letters.
         ("dry", "drying", true), ("drying", "dry", false),
         ("ab", "a\nb", true), ("b", "a\nb", false), ("b", "a\tb", true),
-        ("%ox%", "xo", true), ("%oxen%", "xoen", false), ("''", "", true), ("''", "the", false),
+        ("%ox%", "xo", false), ("%ox%", "fox", true), (#""go go""#, "go", false),
+        (#""go go""#, "go go", true), ("%oxen%", "xoen", false), ("''", "", true),
+        ("''", "the", false),
     ])
     func `a word finds its forms, and their postings`(
         _ query: String, _ text: String, _ isMatch: Bool
@@ -84,7 +86,7 @@ import Testing
             KeyContents(.array([.integer(0), .bulk("[\(tags)]")]), isJSON: true))
         let arguments = words("ON JSON SCHEMA $[*] AS g TAG")
         let (old, new) = (
-            try IndexSchema(arguments), try IndexSchema([IndexSchema.formatOption] + arguments)
+            try IndexSchema(arguments), try IndexSchema([IndexSchema.secondFormat] + arguments)
         )
         #expect(old.row(of: contents).has(0) && new.row(of: contents).has(0) == isValid)
     }
@@ -112,6 +114,22 @@ import Testing
         let request = try matcher("*", schema, "SORTBY \(field.suffix(1))").request
         let fields = request.fields(of: try hash("B"), key: [], distance: nil, sizeMax: 99)
         #expect(fields == words(shown).map(Reply.bulk))
+    }
+
+    @Test func `a zero byte ends no text in a new index`() throws {
+        let schema = try IndexSchema([IndexSchema.thirdFormat] + words("SCHEMA t TEXT"))
+        #expect(try matcher("dog", schema).verdict(on: schema.row(of: hash("fox\0 dog"))).ifFar)
+    }
+
+    @Test(arguments: [
+        ("SCHEMA t TEXT WEIGHT 0.5", 1), ("SCHEMA t TEXT WEIGHT 1.25", 2.5),
+        ("NOFREQS SCHEMA t TEXT", 1),
+    ])
+    func `a schema's options count in a score`(_ definition: String, _ score: Double) throws {
+        let schema = try IndexSchema(words(definition))
+        let matcher = try matcher("fox", schema, "WITHSCORES SCORER DISMAX")
+        let row = schema.row(of: try hash("fox fox"))
+        #expect(matcher.score(of: row, matcher.verdict(on: row), TextStatistics()) == score)
     }
 
     /// Each term is in 2 of 15 keys, which have 10 words on average. So its rarity is

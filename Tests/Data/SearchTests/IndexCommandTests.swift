@@ -39,8 +39,7 @@ import Testing
         }
         let options = ["SLOP 1", "INORDER", "WITHSORTKEYS", "SCORER TFIDF", "GEOFILTER g 0 0 1 m"]
         for command in vectors + options.map({ "FT.SEARCH all word " + $0 }) + [
-            "FT.CREATE places SCHEMA g GEO", "FT.CREATE new SKIPINITIALSCAN SCHEMA t TAG",
-            "FT.CREATE format martlet.format2 SCHEMA t TAG",
+            "FT.CREATE places SCHEMA g GEO"
         ] {
             let isRefused = try ask(cluster, command).errorLine?.message.contains("level 6") == true
             #expect(isRefused == (level == .fifth), "\(command)")
@@ -48,7 +47,22 @@ import Testing
         #expect(try ask(cluster, "FT.SEARCH all word SCORER BM25STD") == .array([.integer(0)]))
     }
 
-    @Test func `an index has the keys from before it, also with a large text`() throws {
+    @Test func `an option that would have no effect is refused by its name`() throws {
+        let cluster = try cluster(at: .highest)
+        for (options, name) in [
+            ("SKIPINITIALSCAN SCHEMA t TAG", "SKIPINITIALSCAN"),
+            ("SCHEMA t TEXT CASESENSITIVE", "CASESENSITIVE"),
+            ("SCHEMA n NUMERIC INDEXEMPTY", "INDEXEMPTY"),
+            ("SCHEMA v VECTOR FLAT 6 TYPE FLOAT32 DIM 1 DISTANCE_METRIC L2 NOINDEX", "NOINDEX"),
+            ("martlet.format3 SCHEMA t TAG", "format"),
+        ] {
+            #expect(
+                try ask(cluster, "FT.CREATE new " + options).errorLine?.message.contains(name)
+                    == true)
+        }
+    }
+
+    @Test func `a stored index has the keys from before it, also with a large text`() throws {
         let cluster = try cluster(at: .sixth)
         let text = String(repeating: " ", count: 1_100_000) + "needles"
         #expect(try ask(cluster, "HSET k g x t", text) == .integer(2))

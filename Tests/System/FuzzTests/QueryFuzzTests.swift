@@ -28,7 +28,7 @@ import Testing
         "DIALECT 4 SCORER DISMAX GEOFILTER p 1 2 3 km FILTER n -inf (0",
     ])
     func `a query is rejected, or can be evaluated`(options: String) throws {
-        let schema = try IndexSchema([IndexSchema.formatOption] + words(Self.fields))
+        let schema = try IndexSchema([IndexSchema.thirdFormat] + words(Self.fields))
         let contents = KeyContents(.array([.integer(0), .bulk(Self.document)]), isJSON: true)
         let row = schema.row(of: try #require(contents))
         var inputs = NearMisses(of: Self.samples.map { Array($0.utf8) }, seed: FuzzBudget.seed)

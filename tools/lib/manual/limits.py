@@ -200,8 +200,8 @@ TABLES = {
         Limit("Terms of one key in an index", "{count RowBuilder.termsMax} in a field",
               "A key with more, or with more than {size RowBuilder.postingsSizeMax} of index "
               "entries, is still found, but every query on the field has to check it."),
-        Limit("The part of a text that `SORTBY` compares", "{size RowBuilder.sortKeySizeMax}",
-              "Keys whose texts begin alike are sorted by name."),
+        Limit("The values that `SORTBY` orders", "{size Ranking.sortKeysSizeMax}",
+              "Only those of the results up to the end of the `LIMIT` count."),
         Limit("An `FT.SEARCH` or `FT.AGGREGATE` command, with its parameters",
               "{size ClientSession+Commands.argumentBytesMax}",
               "It may have {count ClientSession+Commands.argumentsMax} arguments, counting its "

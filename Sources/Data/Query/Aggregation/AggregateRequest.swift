@@ -55,7 +55,7 @@ public struct AggregateRequest: Sendable {
         let option = reader.option()
         let name = Array(reader.name.utf8)
         switch option {
-        case "verbatim", "nostopwords", "inorder", "withcount", "withoutcount":
+        case "verbatim", "nostopwords", "inorder", "withoutcount":
             searchArguments.append(name)
         case "addscores": addsScores = true
         case "scorer": scorer = [name, try reader.value()]
@@ -91,7 +91,7 @@ public struct AggregateRequest: Sendable {
             arrangements[index].offset = try reader.integer(in: 0...Int(Int32.max))
             arrangements[index].count = try reader.integer(in: 0...Int(Int32.max))
         case "withscores", "withsortkeys", "withpayloads", "explainscore", "nocontent", "expander",
-            "payload", "return", "summarize", "highlight":
+            "payload", "return", "summarize", "highlight", "withcount":
             throw QueryError("\(reader.name) is not supported on FT.AGGREGATE")
         default: throw reader.unknownOption
         }

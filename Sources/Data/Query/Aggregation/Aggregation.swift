@@ -64,12 +64,14 @@ public struct Aggregation: Sendable {
     /// The rows that have passed all steps, and were not taken yet.
     public var readyCount: Int { output.count }
 
-    public mutating func add(key: [UInt8], score: Double, distance: Float?, _ contents: KeyContents)
+    public mutating func add(
+        key: [UInt8], score: Double, distance: Double?, _ contents: KeyContents
+    )
         throws(QueryError)
     {
         guard !isSatisfied else { return }
         // The index has tested only the last vector clause.
-        var distances: [Float?] = []
+        var distances: [Double?] = []
         for range in request.search.earlierRanges {
             let distance = range.distance(to: contents, request.search.schema)
             guard distance.isFinite, distance <= range.radius else { return }

@@ -5,8 +5,8 @@ internal import MartletRESP
 
 /// The properties that an aggregation's steps name, and how a match gives their values.
 ///
-/// As in Redis, a value's type depends on how it was loaded. A `NUMERIC` field of a hash is a
-/// number, but text after `LOAD *`. A `SORTABLE` field is in lower case until a `LOAD` names it.
+/// As in Redis, a value depends on how it was loaded. A `NUMERIC` field of a hash keeps its
+/// spelling after `LOAD *`, and a `SORTABLE` field is in lower case until a `LOAD` names it.
 struct Columns: Sendable {
     private enum Origin { case step, load, loadAll, implied }
 
@@ -21,6 +21,7 @@ struct Columns: Sendable {
         let column: Int
         let source: Source
         var isNumeric = false
+        var keepsSpelling = false
         var isLowercased = false
     }
 
@@ -132,7 +133,9 @@ struct Columns: Sendable {
             var load = Load(
                 column: column, source: field.path.map(Load.Source.path) ?? .field(field.identifier)
             )
-            if case .numeric = field.kind { load.isNumeric = origin != .loadAll }
+            if case .numeric = field.kind {
+                (load.isNumeric, load.keepsSpelling) = (true, origin == .loadAll)
+            }
             load.isLowercased =
                 (origin == .implied || origin == .loadAll && search.schema.isJSON)
                 && field.has(.sortable) && !field.has(.unnormalized) && !field.has(.caseSensitive)
@@ -158,7 +161,7 @@ struct Columns: Sendable {
     }
 
     func row(
-        key: [UInt8], score: Double, distances: [Float?], _ contents: KeyContents,
+        key: [UInt8], score: Double, distances: [Double?], _ contents: KeyContents,
         for search: SearchRequest, sizeMax: Int
     ) throws(QueryError) -> DataRow {
         var (row, room) = (DataRow(), sizeMax)
@@ -167,13 +170,16 @@ struct Columns: Sendable {
                 switch load.source {
                 case .key: .text(key)
                 case .score: .number(score)
-                case .distance(let clause): distances[clause].map { .number(Double($0)) }
+                case .distance(let clause): distances[clause].map { .number($0) }
                 case .field(let name): contents.field(named: name).map { .text($0.value) }
                 case .path(let path): self.value(at: path, of: contents, for: search, sizeMax: room)
                 }
             if case .text(let bytes) = value {
                 if load.isLowercased { value = .text(Tokenizer.lowercased(bytes[...])) }
-                if load.isNumeric, let number = Double(text: bytes) { value = .number(number) }
+                if load.isNumeric, let number = Double(text: bytes) {
+                    value =
+                        load.keepsSpelling ? .number(number, spelling: bytes) : Datum(number: bytes)
+                }
             }
             room -= value?.size ?? 0
             guard room >= 0 else {

@@ -79,12 +79,13 @@ indirect enum Expression: Sendable {
 
 extension Expression.Operator {
     fileprivate func apply(_ left: Datum, _ right: Datum) throws(QueryError) -> Datum {
-        func order() throws(QueryError) -> Int {
-            guard let order = left.compare(right) else {
+        let areOrdered = !left.isNaN && !right.isNaN
+        func test(_ order: (Int, Int) -> Bool) throws(QueryError) -> Datum {
+            guard let found = left.compare(right) else {
                 let text = (left.number == nil ? left : right).text ?? []
                 throw QueryError("Error converting string '\(text.shown)' to number")
             }
-            return order
+            return Datum(areOrdered && order(found, 0))
         }
         func calculate(_ operation: (Double, Double) -> Double) throws(QueryError) -> Datum {
             guard let left = left.number, let right = right.number else { throw .notNumeric }
@@ -92,29 +93,19 @@ extension Expression.Operator {
         }
         return switch self {
         case .or, .and: Datum(right.isTrue)
-        case .equal: Datum(left.compare(right) == 0)
-        case .unequal: Datum(left.compare(right) != 0)
-        case .atMost: Datum(try order() <= 0)
-        case .atLeast: Datum(try order() >= 0)
-        case .less: Datum(try order() < 0)
-        case .greater: Datum(try order() > 0)
+        case .equal: Datum(areOrdered && left.compare(right) == 0)
+        case .unequal: Datum(!areOrdered || left.compare(right) != 0)
+        case .atMost: try test(<=)
+        case .atLeast: try test(>=)
+        case .less: try test(<)
+        case .greater: try test(>)
         case .plus: try calculate(+)
         case .minus: try calculate(-)
         case .times: try calculate(*)
-        case .divided: try calculate { $1 == 0 ? .nan : $0 / $1 }
-        case .remainder: try calculate(Self.remainder)
+        case .divided: try calculate(/)
+        case .remainder: try calculate { $0.truncatingRemainder(dividingBy: $1) }
         case .power: try calculate(MartletKernels.power)
         }
-    }
-
-    /// Of 64-bit integers. As in Redis on x86, a number beyond them counts as the least.
-    private static func remainder(_ left: Double, _ right: Double) -> Double {
-        func integer(_ number: Double) -> Int64 {
-            Int64(exactly: number.rounded(.towardZero)) ?? .min
-        }
-        guard integer(right) != 0 else { return .nan }
-        return Double(
-            integer(left).remainderReportingOverflow(dividingBy: integer(right)).partialValue)
     }
 }
 

@@ -3,12 +3,13 @@ internal import MartletEssentials
 /// Parses an `Expression`.
 struct ExpressionParser {
     private static let depthMax = 32
-    /// From the weakest up, and each from left to right, as in RediSearch 2.10. `!` stands between
-    /// the first and the second.
+    /// From the weakest up, and each from left to right. `!` applies to a comparison. A sign and
+    /// then `^` are stronger than all of them.
     private static let levels: [[Expression.Operator]] = [
-        [.or, .and], [.equal, .unequal, .atMost, .atLeast, .less, .greater], [.plus, .minus],
-        [.times, .divided, .remainder, .power],
+        [.or], [.and], [.equal, .unequal, .atMost, .atLeast, .less, .greater], [.plus, .minus],
+        [.times, .divided, .remainder],
     ]
+    private static let comparisonLevel = 2
 
     private var scanner: JSONScanner
     private var depth = 0
@@ -49,7 +50,7 @@ struct ExpressionParser {
     private mutating func read(level: Int, _ column: ([UInt8]) throws(QueryError) -> Int)
         throws(QueryError) -> Expression
     {
-        guard level < Self.levels.count else { return try readOperand(column) }
+        guard level < Self.levels.count else { return try readPower(column) }
         let first = try read(level: level + 1, column)
         var rest: [(Expression.Operator, Expression)] = []
         while let sign = Self.levels[level].first(where: { skip($0.rawValue) }) {
@@ -58,11 +59,22 @@ struct ExpressionParser {
         return rest.isEmpty ? first : .chain(first, rest)
     }
 
+    /// `^` groups from the right.
+    private mutating func readPower(_ column: ([UInt8]) throws(QueryError) -> Int)
+        throws(QueryError) -> Expression
+    {
+        let base = try readOperand(column)
+        guard skip("^") else { return base }
+        return .chain(base, [(.power, try readNested(level: Self.levels.count, column))])
+    }
+
     private mutating func readOperand(_ column: ([UInt8]) throws(QueryError) -> Int)
         throws(QueryError) -> Expression
     {
-        if skip("!") { return .not(try readNested(level: 1, column)) }
-        if skip("-") {
+        if skip("!") { return .not(try readNested(level: Self.comparisonLevel, column)) }
+        // As in Redis, a sign before a digit is a part of the number.
+        let isNegative = skip("-")
+        if isNegative, !".0123456789".utf8.contains(scanner.next ?? 0) {
             return .chain(
                 .literal(.number(-1)), [(.times, try readNested(level: Self.levels.count, column))])
         }
@@ -84,16 +96,14 @@ struct ExpressionParser {
         }
         _ = skip("+")
         var word = readText { Tokenizer.isInWord($0) || $0 == UInt8(ascii: ".") }
-        if Double(text: word + [UInt8(ascii: "0")]) != nil, word.last == UInt8(ascii: "e"),
+        if Double(text: word + [UInt8(ascii: "0")]) != nil, "eE".utf8.contains(word.last ?? 0),
             let sign = scanner.next, "+-".utf8.contains(sign)
         {
             scanner.offset += 1
             word += [sign] + readText(while: Tokenizer.isInWord)
         }
-        // Redis would skip a leading point, and so read `.5` as 5.
-        if word.first != UInt8(ascii: "."), let number = Double(text: word) {
-            return .literal(.number(number))
-        }
+        if isNegative { word.insert(UInt8(ascii: "-"), at: 0) }
+        if let number = Datum(number: word) { return .literal(number) }
         let name = word.shown.lowercased()
         if name == "null" { return .literal(.null) }
         guard !word.isEmpty, skip("(") else { throw failure("expected a value") }

@@ -46,10 +46,10 @@ enum Function: String, Sendable {
         switch self {
         case .exists, .case: preconditionFailure("the expression evaluates these lazily")
         case .toNumber:
-            guard let number = first.number else {
+            guard let number = first.asNumber else {
                 throw QueryError("to_number: cannot convert string '\((first.text ?? []).shown)'")
             }
-            return .number(number)
+            return number
         case .geodistance:
             var rest = arguments[...]
             guard let from = Self.takePoint(&rest), let to = Self.takePoint(&rest), rest.isEmpty
@@ -78,10 +78,11 @@ enum Function: String, Sendable {
         case .split:
             let (separators, blanks) = (Set(try text(1, or: ",")), Set(try text(2, or: " ")))
             var (parts, rest) = ([Datum](), try text(0)[...])
-            while !rest.isEmpty, parts.count < 1024 {
+            while !rest.isEmpty {
                 let whole = rest.prefix { !separators.contains($0) }
                 rest = rest.dropFirst(whole.count + 1)
                 guard let last = whole.lastIndex(where: { !blanks.contains($0) }) else { continue }
+                try Expression.spend(Datum.overhead, of: &work)
                 parts.append(.text(Array(whole[...last].drop(while: blanks.contains))))
             }
             return .list(parts)
@@ -118,17 +119,16 @@ enum Function: String, Sendable {
         return GeoPoint(longitude: longitude, latitude: latitude)
     }
 
-    /// A negative offset or length counts from the end. An offset outside the text gives nothing.
+    /// A negative offset or length counts from the end.
     private func substring(of text: [UInt8], _ arguments: [Datum]) throws(QueryError) -> [UInt8] {
         func integer(_ place: Int) throws(QueryError) -> Int {
-            guard case .number(let number) = arguments[place], number.magnitude < 1e15 else {
+            guard case .number(let number, _) = arguments[place], number.magnitude < 1e15 else {
                 throw invalidType(at: place)
             }
             return Int(number)
         }
         let (offset, length) = (try integer(1), try integer(2))
-        let rest =
-            offset < 0 ? text.suffix(-offset > text.count ? 0 : -offset) : text.dropFirst(offset)
+        let rest = offset < 0 ? text.suffix(-offset) : text.dropFirst(offset)
         return Array(length < 0 ? rest.dropLast(-length) : rest.prefix(length))
     }
 

@@ -29,17 +29,18 @@ private struct Reduction: Sendable {
 
     /// Returns about how many bytes it has grown by.
     mutating func add(_ row: DataRow, _ reducer: Reducer) -> Int {
-        // As in Redis, an average is over all rows, also those without a number.
-        if reducer.kind == .count || reducer.kind == .avg { count += 1 }
-        let isFirstOfAll = reducer.kind == .first && reducer.order == nil
-        guard let value = row[reducer.column] ?? (isFirstOfAll ? .null : nil) else { return 0 }
+        // All others skip a row that lacks their value.
+        let takesAll = reducer.kind == .count || reducer.kind == .first
+        guard let value = row[reducer.column] ?? (takesAll ? .null : nil) else { return 0 }
         switch reducer.kind {
-        case .count: break
-        case .sum, .avg: sum += value.number ?? 0
+        case .count: count += 1
+        case .sum, .avg:
+            if let number = value.number { (count, sum) = (count + 1, sum + number) }
         case .min, .max:
-            guard let number = value.number else { break }
-            sum = count == 0 ? number : reducer.kind == .min ? min(sum, number) : max(sum, number)
-            count += 1
+            guard let number = value.asNumber, !number.isNaN,
+                kept.isEmpty || number.compare(kept[0]) == (reducer.kind == .min ? -1 : 1)
+            else { break }
+            return replaceKept(by: [number])
         case .stddev:
             for case let number? in value.items.map(\.number) {
                 // Welford's method, which does not subtract large sums.
@@ -47,7 +48,7 @@ private struct Reduction: Sendable {
                 (count, sum) = (count + 1, sum + number)
                 squares += (number - mean) * (number - sum / Double(count))
             }
-        case .quantile: return keep(value.items.compactMap(\.number).map(Datum.number))
+        case .quantile: return keep(value.items.compactMap(\.asNumber).filter { !$0.isNaN })
         case .distinct, .aboutDistinct, .tolist:
             let given = reducer.kind == .tolist ? value.items : value == .null ? [] : [value]
             return 2 * keep(given.filter { distinct.insert($0.key).inserted })
@@ -55,8 +56,7 @@ private struct Reduction: Sendable {
             let key = reducer.order.flatMap { row[$0.column] }.flatMap { $0 == .null ? nil : $0 }
             guard kept.isEmpty || reducer.order?.places(key, before: kept.dropFirst().first) == true
             else { return 0 }
-            let replacedSize = Datum.list(exchange(&kept, with: [])).size - Datum.overhead
-            return keep([value] + (key.map { [$0] } ?? [])) - replacedSize
+            return replaceKept(by: [value] + (key.map { [$0] } ?? []))
         case .sample:
             count += 1
             guard kept.count == Int(reducer.parameter) else { return keep([value]) }
@@ -73,17 +73,26 @@ private struct Reduction: Sendable {
         return values.reduce(0) { $0 + $1.size }
     }
 
+    /// Returns the growth.
+    private mutating func replaceKept(by values: [Datum]) -> Int {
+        Datum.list(values).size - Datum.list(exchange(&kept, with: values)).size
+    }
+
     func result(_ reducer: Reducer) -> Datum {
         switch reducer.kind {
         case .count: return .number(Double(count))
         case .sum: return .number(sum)
-        case .min, .max: return .number(sum.isInfinite ? 0 : sum)
-        case .avg: return .number(count == 0 ? 0 : sum / Double(count))
+        case .min: return kept.first ?? .number(.infinity)
+        case .max: return kept.first ?? .number(-.infinity)
+        case .avg: return .number(sum / Double(count))
         case .stddev: return .number(count < 2 ? 0 : (squares / Double(count - 1)).squareRoot())
         case .quantile:
-            let rank = Int((reducer.parameter * Double(kept.count)).rounded(.up))
-            return .number(
-                kept.compactMap(\.number).sorted().dropFirst(max(0, rank - 1)).first ?? 0)
+            // A product would round up: 0.07 × 100 is more than 7.
+            let sorted = kept.sorted { $0.compare($1) == -1 }
+            let place = kept.indices.first {
+                Double($0 + 1) / Double(kept.count) >= reducer.parameter
+            }
+            return place.map { sorted[$0] } ?? .number(.nan)
         case .distinct, .aboutDistinct: return .number(Double(kept.count))
         case .tolist, .sample: return .list(kept)
         case .first: return kept.first ?? .null

@@ -17,7 +17,7 @@ extension Matcher {
             positions.append(position)
             frequency += request.schema.fields[field].frequency(isInflection: isInflection)
         }
-        return (positions, frequency)
+        return (positions, request.schema.countsRepeatedWords ? frequency : min(frequency, 1))
     }
 
     /// Of the words by which a predicate holds, ascending.
@@ -58,13 +58,13 @@ extension Matcher {
 /// Lists of ascending positions, none of them empty. The slop is the number of other words between
 /// the first and the last.
 extension [ArraySlice<Int>] {
-    /// Whether a position of each list can be chosen in their order. As in Redis, two may be equal.
+    /// Whether a position of each list can be chosen in their order.
     fileprivate func follow(slop: Int) -> Bool {
         var rest = self
         return self[0].contains { first in
             var last = first
             for index in indices.dropFirst() {
-                rest[index] = rest[index].drop { $0 < last }
+                rest[index] = rest[index].drop { $0 <= last }
                 guard let next = rest[index].first, next - first - index <= slop else {
                     return false
                 }

@@ -56,7 +56,7 @@ extension Matcher {
         guard request.isScored else {
             // The matches of a filter differ only in this, which needs no statistics.
             guard request.ranksFilter else { return schema.score }
-            return 1 / max(row.peakFrequency ?? peakFrequency(of: row), 1)
+            return 1 / max(peakFrequency(of: row), 1)
         }
         let length =
             scorer == .standardBM25
@@ -71,7 +71,7 @@ extension Matcher {
         let share = share(of: request.predicate, in: row, context)
         let norm =
             switch scorer {
-            case .tfidf: row.peakFrequency ?? peakFrequency(of: row)
+            case .tfidf: peakFrequency(of: row)
             case .tfidfByLength: row.length(schema)
             case .bm25, .standardBM25, .dismax, .constant: 1.0
             }
@@ -81,7 +81,9 @@ extension Matcher {
     }
 
     private func peakFrequency(of row: borrowing Row) -> Double {
-        spend(32 * min(row.bytes.count, 1 << 20)) ? row.peakFrequency(request.schema, stemmer) : 0
+        if request.schema.hasWholeWeights, let stored = row.peakFrequency { return stored }
+        return spend(32 * min(row.bytes.count, 1 << 20))
+            ? row.peakFrequency(request.schema, stemmer) : 0
     }
 
     /// - Parameter weight: in place of the predicate's own.

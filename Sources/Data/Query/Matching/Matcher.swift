@@ -85,7 +85,7 @@ public final class Matcher {
     }
 
     /// - Parameter distance: nil if the verdict needs none.
-    public func matches(_ verdict: Verdict, distance: Float?) -> Bool {
+    public func matches(_ verdict: Verdict, distance: Double?) -> Bool {
         guard let distance, let clause = request.vector else { return verdict.ifFar }
         return distance <= clause.radius ? verdict.ifNear : verdict.ifFar
     }
@@ -94,6 +94,17 @@ public final class Matcher {
     public func sortKey(in row: borrowing Row) -> Range<Int>? {
         guard case .field(let field) = request.order, isLive(field, of: row) else { return nil }
         return row.fields[field].sortKey
+    }
+
+    /// Whether a stored row may have only the beginning of its `sortKey`.
+    public func hasCutSortKey(_ row: borrowing Row) -> Bool {
+        sortKey(in: row).map { row.mayBeCut(sortKey: $0) } ?? false
+    }
+
+    /// What the key sorts by, for a row that `hasCutSortKey`.
+    public func sortKey(of contents: KeyContents) -> [UInt8] {
+        guard case .field(let field) = request.order else { return [] }
+        return request.schema.sortKey(of: contents, in: field)
     }
 
     func isLive(_ field: Int, of row: borrowing Row) -> Bool {
@@ -141,7 +152,7 @@ public final class Matcher {
         case .area(let area):
             return row.containsNumber(in: field) {
                 !spend(Self.distanceWork)
-                    || area.distance(to: GeoPoint(score: Double(ordered: $0))) != nil
+                    || area.distance(to: GeoPoint(score: $0.value)) != nil
             }
         case .oneOf, .word, .inflection, .pattern, .fuzzy:
             let bytes = row.bytes

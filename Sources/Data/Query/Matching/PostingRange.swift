@@ -42,7 +42,7 @@ extension Leaf {
             }
             ranges.append(PostingRange(prefix: keys.postings(of: field, .uncertain)))
             switch test {
-            case .numbers(let numbers): add(within: numbers)
+            case .numbers(let numbers): add(within: numbers.ordered)
             case .area(let area):
                 for scores in area.scoreRanges {
                     add(within: scores.lowerBound.ordered...scores.upperBound.ordered - 1)

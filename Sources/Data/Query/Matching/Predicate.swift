@@ -53,8 +53,7 @@ struct Proximity: Sendable {
 /// leaf. No such thing holds for two leaves together.
 public struct Leaf: Sendable {
     enum Test: Sendable {
-        /// See `Double.ordered`.
-        case numbers(ClosedRange<UInt64>)
+        case numbers(ClosedRange<ExactNumber>)
         case area(GeoArea)
         /// Ascending.
         case oneOf([[UInt8]])
@@ -131,8 +130,7 @@ struct TermPattern: Sendable {
     }
 }
 
-/// The terms within a Levenshtein distance of one, counted in characters. As in Redis, such a term
-/// may have one more character, if it is then still that near to a prefix.
+/// The terms within a Levenshtein distance of one, counted in characters.
 struct FuzzyTerm: Sendable {
     let characters: [Unicode.Scalar]
     private let distance: Int
@@ -151,9 +149,8 @@ struct FuzzyTerm: Sendable {
             return false
         }
         // The distances of its prefixes from what was read of the other.
-        var (row, wasNear) = (Array(0...characters.count), false)
+        var row = Array(0...characters.count)
         for other in String(decoding: term, as: UTF8.self).unicodeScalars {
-            wasNear = row[characters.count] <= distance
             var diagonal = row[0]
             row[0] += 1
             for (place, own) in characters.enumerated() {
@@ -162,6 +159,6 @@ struct FuzzyTerm: Sendable {
                 (diagonal, row[place + 1]) = (row[place + 1], best)
             }
         }
-        return row[characters.count] <= distance || wasNear && row.contains { $0 <= distance }
+        return row[characters.count] <= distance
     }
 }

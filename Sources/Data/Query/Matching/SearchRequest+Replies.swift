@@ -25,7 +25,7 @@ extension SearchRequest {
     /// The names and values of one result. Nil if they would exceed `sizeMax` bytes.
     ///
     /// - Parameter distance: nil for a key without a vector.
-    public func fields(of contents: KeyContents, key: [UInt8], distance: Float?, sizeMax: Int)
+    public func fields(of contents: KeyContents, key: [UInt8], distance: Double?, sizeMax: Int)
         -> [Reply]?
     {
         guard showsContents else { return [] }
@@ -34,11 +34,10 @@ extension SearchRequest {
             let value: [UInt8]? =
                 switch output.source {
                 case .key: key
-                case .distance: distance.flatMap { Datum.number(Double($0)).text }
+                case .distance: distance.flatMap { Datum.number($0).text }
                 case .field(let name, let isNumeric):
-                    contents.field(named: name).flatMap { field in
-                        let number = isNumeric ? Double(text: field.value) : nil
-                        return number.map { Datum.number($0).text } ?? field.value
+                    contents.field(named: name).map {
+                        (isNumeric ? Datum(number: $0.value)?.text : nil) ?? $0.value
                     }
                 case .lowercased(let name):
                     contents.field(named: name).map { Tokenizer.lowercased($0.value[...]) }
@@ -86,10 +85,10 @@ extension SearchRequest {
 
     /// For `WITHSORTKEYS`: `#` and a number, or `$` and a text.
     private func sortKey(of result: Result) -> Reply {
-        var number = order == .distance ? result.distance.map(Double.init) : nil
+        var number = order == .distance ? result.distance : nil
         if case .field(let field) = order, let bytes = result.sortKey {
             guard schema.fields[field].hasNumbers else { return .bulk(Array("$".utf8) + bytes) }
-            number = Double(ordered: bytes.reduce(0) { $0 << 8 | UInt64($1) })
+            number = Double(ordered: bytes.prefix(8).reduce(0) { $0 << 8 | UInt64($1) })
         }
         return number.map { .bulk(Array("#".utf8) + generalFormat($0, digits: 17)) } ?? .null
     }
@@ -98,12 +97,12 @@ extension SearchRequest {
     public struct Result: Sendable {
         let key: [UInt8]
         let score: Double
-        let distance: Float?
+        let distance: Double?
         let sortKey: ArraySlice<UInt8>?
         let fields: [Reply]
 
         public init(
-            key: [UInt8], score: Double, distance: Float?, sortKey: ArraySlice<UInt8>?,
+            key: [UInt8], score: Double, distance: Double?, sortKey: ArraySlice<UInt8>?,
             fields: [Reply]
         ) {
             (self.distance, self.sortKey) = (distance, sortKey)

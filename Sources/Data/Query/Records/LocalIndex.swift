@@ -71,7 +71,7 @@ public final class LocalIndex: Sendable {
         if schema.fields[field].hasNumbers {
             _ = row.containsNumber(in: field) { number in
                 names.append(keys.postings(of: field, .number))
-                names[names.count - 1].appendBigEndian(number)
+                names[names.count - 1].appendBigEndian(number.value.ordered)
                 return false
             }
         } else {

@@ -43,8 +43,8 @@ extension Row {
 
     /// That of the commonest word, or of the inflections of one stem.
     func peakFrequency(_ schema: IndexSchema, _ stemmer: Stemmer) -> Double {
-        // For each word: its own frequency, and what it adds to that of its stem. These are whole
-        // numbers, so the order of adding them does not matter.
+        // For each word: its own frequency, and what it adds to that of its stem. The order of
+        // adding them does not matter.
         var words: [ArraySlice<UInt8>: SIMD2<Double>] = [:]
         var stems: [[UInt8]: Double] = [:]
         forEachWord(schema) { word, index, _ in

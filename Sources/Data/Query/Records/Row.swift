@@ -12,7 +12,8 @@ internal import MartletHashing
 //       …       if it is present: its sort key and its values (varint length, bytes)
 //     varint  optional, from feature level 6 on: the frequency of its commonest word or stem
 //
-//     values of a NUMERIC field      each a u64 in the order of numbers, big endian
+//     values of a NUMERIC field      each a u64 in the order of numbers, big endian; in the third
+//                                    format also a u16, its `ExactNumber.remainder` plus 2¹⁵
 //     of a GEO field                 the same for the score of each `GeoPoint`
 //     of a TAG field                 each a varint length and the tag
 //     of a TEXT field                the same for each term, with an empty one between two texts;
@@ -49,6 +50,10 @@ public struct Row: Sendable {
         var values = 0..<0
     }
 
+    /// A stored row has the beginning of a text as its sort key.
+    static let sortKeySizeMax = 256
+
+    private let hasRemainders: Bool
     public private(set) var bytes: [UInt8] = []
     public private(set) var state = State.unreadable
     public private(set) var fingerprint: UInt64 = 0
@@ -59,6 +64,7 @@ public struct Row: Sendable {
 
     public init(of schema: IndexSchema) {
         fields = Array(repeating: Field(), count: schema.fields.count)
+        hasRemainders = schema.format >= .third
     }
 
     init(_ bytes: [UInt8], of schema: IndexSchema) {
@@ -118,24 +124,24 @@ public struct Row: Sendable {
         return false
     }
 
-    /// The same for its numbers: see `Double.ordered`.
-    func containsNumber(in field: Int, where body: (UInt64) -> Bool) -> Bool {
+    /// The same for its numbers.
+    func containsNumber(in field: Int, where body: (ExactNumber) -> Bool) -> Bool {
         var reader = ByteReader(bytes, in: fields[field].values)
-        while let number: UInt64 = try? reader.readBigEndian() {
+        while let ordered: UInt64 = try? reader.readBigEndian() {
+            var number = ExactNumber(Double(ordered: ordered))
+            if hasRemainders, let biased: UInt16 = try? reader.readBigEndian() {
+                number.remainder = Int16(bitPattern: biased ^ 0x8000)
+            }
             if body(number) { return true }
         }
         return false
     }
-}
 
-extension Double {
-    /// Sorts like the number. Both zeros have the same.
-    var ordered: UInt64 {
-        let bits = self == 0 ? 0 : bitPattern
-        return bits >> 63 == 1 ? ~bits : bits | 1 << 63
-    }
-
-    init(ordered: UInt64) {
-        self.init(bitPattern: ordered >> 63 == 1 ? ordered ^ 1 << 63 : ~ordered)
+    /// Whether a stored sort key may be only the beginning of its text. It was cut before it was
+    /// put in lower case, which takes a byte from some letters, and two from the Kelvin sign.
+    func mayBeCut(sortKey: Range<Int>) -> Bool {
+        3 * sortKey.count >= Self.sortKeySizeMax
+            && bytes[sortKey].reduce(0) { $0 + ($1 == UInt8(ascii: "k") ? 3 : $1 >= 0xC0 ? 2 : 1) }
+                >= Self.sortKeySizeMax
     }
 }

@@ -31,6 +31,14 @@ extension IndexSchema {
         }
         return Row(bytes, of: self)
     }
+
+    /// All of what a key sorts by in a field of tags or text.
+    func sortKey(of contents: KeyContents, in field: Int) -> [UInt8] {
+        var value = FieldValue(fields[field], self, isStored: false)
+        value.flags = .omitted
+        value.read(contents, sharers: indefiniteCount)
+        return value.sortKey
+    }
 }
 
 /// One field of a row that is being made.
@@ -40,8 +48,6 @@ private struct FieldValue {
     private static let sizeMax = 1 << 20
     /// A field with more gets no postings, and is a candidate of every query that it drives.
     private static let termsMax = 10_000
-    /// Keys that agree in so many bytes sort by their names.
-    private static let sortKeySizeMax = 256
 
     private let field: IndexField
     private let tokenizer: Tokenizer
@@ -49,7 +55,7 @@ private struct FieldValue {
     private let isStored: Bool
     var flags: Row.Flags = []
     private var deadlineMs: UInt64?
-    private var sortKey: [UInt8] = []
+    private(set) var sortKey: [UInt8] = []
     private var values: [UInt8] = []
     private var termCount = 0
 
@@ -100,10 +106,10 @@ private struct FieldValue {
             guard let number = Int64(decimal: text).map(Double.init) ?? Double(text: text) else {
                 return false
             }
-            add(number)
+            add(ExactNumber(number, writtenAs: text))
         case .geo:
             guard let point = GeoPoint(text: text) else { return false }
-            add(point.score)
+            add(ExactNumber(point.score))
         case .vector(let format):
             flags.insert(.present)
             return format.floats(in: text) != nil
@@ -161,15 +167,18 @@ private struct FieldValue {
             return add(document.unescaped(value.inner))
         case (.boolean, .tag): return (isAlone || format == .first) && add(document[value])
         case (.number, .numeric):
-            add(document.number(value)?.value ?? 0)
+            add(ExactNumber(document.number(value)?.value ?? 0, writtenAs: document.bytes[value]))
             return true
         case (.boolean, _), (.number, _), (.string, _), (.array, _), (.object, _): return false
         }
     }
 
-    private mutating func add(_ number: Double) {
-        if flags.insert(.present).inserted { sortKey.appendBigEndian(number.ordered) }
-        values.appendBigEndian(number.ordered)
+    private mutating func add(_ number: ExactNumber) {
+        values.appendBigEndian(number.value.ordered)
+        if format >= .third {
+            values.appendBigEndian(UInt16(bitPattern: number.remainder) ^ 0x8000)
+        }
+        if flags.insert(.present).inserted { sortKey = values }
         termCount += 1
     }
 
@@ -181,7 +190,7 @@ private struct FieldValue {
     /// A key sorts by its first value.
     private mutating func noteFirst(_ text: [UInt8]) {
         guard flags.insert(.present).inserted else { return }
-        let start = text.prefix(Self.sortKeySizeMax)
+        let start = text.prefix(isStored ? Row.sortKeySizeMax : .max)
         let keepsCase = !field.sortsInLowerCase || field.path != nil && format > .first
         sortKey = keepsCase ? Array(start) : Tokenizer.lowercased(start)
     }
@@ -221,7 +230,7 @@ extension JSONText {
             for vector in isNested ? children(of: match).map(\.value) : [match] {
                 var count = 0
                 for element in children(of: vector) {
-                    guard isFloat(element.value) else { return nil }
+                    guard isElement(element.value, of: format) else { return nil }
                     body(element.value)
                     count += 1
                 }
@@ -232,9 +241,12 @@ extension JSONText {
         return vectorCount
     }
 
-    /// Whether it is a number that fits 32 bits. In compact text, a larger one has an exponent.
-    private func isFloat(_ value: Range<Int>) -> Bool {
+    /// Whether it is a number in the format's range.
+    private func isElement(_ value: Range<Int>, of format: VectorFormat) -> Bool {
         guard kind(of: value) == .number else { return false }
+        if format.isWide { return true }
+        if format.element == .float16, format.isExact { return Float16(float(value) ?? 0).isFinite }
+        // In compact text, a number beyond 32 bits has an exponent.
         let hasExponent = value.suffix(4).contains { bytes[$0] == UInt8(ascii: "e") }
         return !hasExponent || float(value)?.isFinite == true
     }
@@ -242,8 +254,10 @@ extension JSONText {
 
 extension KeyContents {
     /// The vectors of a field that is present in their row, one after the other.
-    func vectors(of field: IndexField) -> [UInt8] {
-        guard let format = field.vectorFormat else { return [] }
+    ///
+    /// - Parameter format: in place of that of the field's records.
+    func vectors(of field: IndexField, as format: VectorFormat? = nil) -> [UInt8] {
+        guard let format = format ?? field.vectorFormat else { return [] }
         guard let path = field.path else {
             return self.field(named: field.identifier).flatMap { format.floats(in: $0.value) } ?? []
         }
@@ -251,6 +265,9 @@ extension KeyContents {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(4 * format.dimensions)
         document.forEachVector(in: matches(of: path) ?? [], format) {
+            guard !format.isWide else {
+                return bytes.appendLittleEndian((document.number($0)?.value ?? 0).bitPattern)
+            }
             bytes.appendLittleEndian(format.element.rounded(document.float($0) ?? 0).bitPattern)
         }
         return bytes

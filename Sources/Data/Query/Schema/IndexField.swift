@@ -40,11 +40,24 @@ public struct IndexField: Sendable {
 
     var isText: Bool { if case .text = kind { true } else { false } }
 
-    /// What one of its words counts in a score. Redis rounds the weight down, and gives a stem a
-    /// fifth of it.
+    /// What one of its words counts in a score. As in Redis, an inflection gets the whole part of
+    /// a fifth, but at least 1. All are multiples of 2⁻²⁴, so their sums are exact in any order.
     func frequency(isInflection: Bool) -> Double {
-        guard case .text(let weight) = kind else { return 1 }
-        return min(max((isInflection ? weight / 5 : weight).rounded(.down), 1), Double(UInt32.max))
+        guard case .text(let given) = kind else { return 1 }
+        let weight = (min(given, Double(UInt32.max)) * 0x1p24).rounded(.up) / 0x1p24
+        return isInflection ? min(weight, max((weight / 5).rounded(.down), 1)) : weight
+    }
+
+    /// A flag that fields of its type do not honor, if it has one.
+    var ignoredOption: String? {
+        let ignored: [Flag] =
+            switch kind {
+            case .tag: []
+            case .text: [.caseSensitive]
+            case .numeric, .geo: [.indexEmpty]
+            case .vector: [.indexEmpty, .noIndex]
+            }
+        return ignored.first(where: has).map { "\($0.rawValue) on a \(typeName) field" }
     }
 
     var sortsInLowerCase: Bool { has(.sortable) && !has(.unnormalized) && !has(.caseSensitive) }
@@ -75,7 +88,9 @@ public struct IndexField: Sendable {
         }
     }
 
-    init(from reader: inout ArgumentReader, isJSON: Bool) throws(QueryError) {
+    init(from reader: inout ArgumentReader, isJSON: Bool, _ format: IndexSchema.Format)
+        throws(QueryError)
+    {
         identifier = try reader.value()
         name = reader.skip("as") ? try reader.value() : identifier
         path = isJSON ? try JSONPath(argument: identifier) : nil
@@ -85,7 +100,7 @@ public struct IndexField: Sendable {
         case "tag": kind = .tag(separator: isJSON ? nil : UInt8(ascii: ","))
         case "numeric": kind = .numeric
         case "text": kind = .text(weight: 1)
-        case "vector": kind = .vector(try VectorFormat(from: &reader))
+        case "vector": kind = .vector(try VectorFormat(from: &reader, isExact: format >= .third))
         case "geo": kind = .geo
         case "geoshape": throw .unsupported("the field type \(reader.name)")
         case _ where reader.name.isEmpty:

@@ -17,10 +17,17 @@ public struct IndexSchema: Sendable {
         ///   several vectors need a path that can have several matches.
         /// - Documents sort with their case.
         case second
+        /// From feature level 7 on, and without silent losses:
+        ///
+        /// - `FLOAT64` vectors and 64-bit integers keep all their bits.
+        /// - A number beyond the range of `FLOAT16` is invalid, and a zero byte ends no text.
+        case third
     }
 
-    /// The option that chooses the second format.
-    public static let formatOption = Array("martlet.format2".utf8)
+    /// The options that choose a format.
+    public static let (secondFormat, thirdFormat) = (
+        Array("martlet.format2".utf8), Array("martlet.format3".utf8)
+    )
     static let fieldsMax = 64
     /// Each store of a key compares it with all of them.
     private static let prefixesMax = 64
@@ -32,6 +39,8 @@ public struct IndexSchema: Sendable {
     private(set) var format = Format.first
     /// What nodes below feature level 6 would refuse, if anything.
     public private(set) var sixthLevelFeature: String?
+    /// An option that has no effect. Stored definitions may have one, and new ones must not.
+    public private(set) var ignoredOption: String?
     /// Multiplies the score of each match.
     private(set) var score = 1.0
     private(set) var tokenizer = Tokenizer.english
@@ -40,8 +49,13 @@ public struct IndexSchema: Sendable {
     /// The fields whose paths can have several matches.
     private(set) var indefiniteCount = 0
     private var stopWords: [[UInt8]]?
-    /// Options that only save Redis memory.
+    /// Options that save Redis memory. Only `NOFREQS` changes results: the others take away
+    /// queries, which are answered all the same.
     private var options: [String] = []
+    /// Whether the stored frequencies, which are integers, are exact.
+    private(set) var hasWholeWeights = true
+
+    var countsRepeatedWords: Bool { !options.contains("NOFREQS") }
 
     /// - Parameter arguments: those after the index's name.
     public init(_ arguments: [[UInt8]]) throws(QueryError) {
@@ -52,7 +66,7 @@ public struct IndexSchema: Sendable {
         }
         guard !reader.isAtEnd else { throw QueryError("Fields arguments are missing") }
         repeat {
-            let field = try IndexField(from: &reader, isJSON: isJSON)
+            let field = try IndexField(from: &reader, isJSON: isJSON, format)
             guard index(ofField: field.name) == nil else {
                 throw QueryError("Duplicate field in schema - \(field.name.shown)")
             }
@@ -60,8 +74,12 @@ public struct IndexSchema: Sendable {
                 throw QueryError("an index has at most \(Self.fieldsMax) fields")
             }
             fields.append(field)
+            ignoredOption = ignoredOption ?? field.ignoredOption
         } while !reader.isAtEnd
         textFields = fields.indices.filter { fields[$0].isText }
+        hasWholeWeights = fields.allSatisfy {
+            $0.frequency(isInflection: false).truncatingRemainder(dividingBy: 1) == 0
+        }
         if let type = fields.compactMap(\.sixthLevelType).first {
             sixthLevelFeature = "a \(type) field"
         }
@@ -92,13 +110,17 @@ public struct IndexSchema: Sendable {
             let names = reader.name == "NOOFFSETS" ? [reader.name, "NOHL"] : [reader.name]
             options += names.filter { !options.contains($0) }
         // Whether a key was written before the index is nothing that replicas could agree on.
-        case "skipinitialscan": sixthLevelFeature = reader.name
-        case Keyword(Self.formatOption): (format, sixthLevelFeature) = (.second, reader.name)
+        case "skipinitialscan": ignoredOption = reader.name
+        case Keyword(Self.secondFormat): format = max(format, .second)
+        case Keyword(Self.thirdFormat): format = .third
         case "filter", "language_field", "score_field", "payload_field", "temporary", "indexall":
             throw .unsupported(reader.name)
         default: throw reader.unknownOption
         }
     }
+
+    /// Whether its definition names a format, which only nodes may do.
+    public var hasFormatOption: Bool { format > .first }
 
     func index(ofField name: [UInt8]) -> Int? { fields.firstIndex { $0.name == name } }
 

@@ -72,7 +72,7 @@ struct Tokenizer: Sendable {
         }
         for byte in text {
             if format > .first, Self.isControl(byte) || isEscaped && byte == 0x09 {
-                guard byte != 0 else { break }
+                guard byte != 0 || format > .second else { break }
                 isEscaped = false
             } else if isEscaped || Self.isInWord(byte) {
                 term.append(Self.lowercased(byte))

@@ -10,7 +10,7 @@ public struct VectorFormat: Sendable {
         case innerProduct = "IP"
     }
 
-    /// How clients write a dimension. An index stores and compares all as `float32`.
+    /// How clients write a dimension. The narrower ones are stored and compared as `float32`.
     enum Element: String {
         case float16 = "FLOAT16"
         case bfloat16 = "BFLOAT16"
@@ -46,15 +46,28 @@ public struct VectorFormat: Sendable {
     private(set) var dimensions = 0
     private(set) var metric = Metric.cosine
     private(set) var element = Element.float32
+    /// False in the records of the first two formats, which round `float64` to `float32`.
+    var isExact: Bool
     private let algorithm: String
     private var tuning: [(name: String, value: Reply)] = []
 
     /// The bytes of one vector, as clients write it.
     var size: Int { element.size * dimensions }
 
+    /// Whether its floats have 64 bits, and not 32.
+    var isWide: Bool { element == .float64 && isExact }
+
+    /// What queries compare.
+    var exact: VectorFormat {
+        var format = self
+        format.isExact = true
+        return format
+    }
+
     /// A client's vector as an index has it. Nil if it has another size, or is not finite.
     func floats(in bytes: [UInt8]) -> [UInt8]? {
         guard bytes.count == size else { return nil }
+        if isWide { return WideVector.isFinite(bytes.span) ? bytes : nil }
         var floats = element == .float32 ? bytes : []
         for start in stride(from: floats.count, to: size, by: element.size) {
             let bits = bytes[start..<start + element.size].reversed().reduce(UInt64(0)) {
@@ -66,7 +79,8 @@ public struct VectorFormat: Sendable {
         return isValid ? floats : nil
     }
 
-    init(from reader: inout ArgumentReader) throws(QueryError) {
+    init(from reader: inout ArgumentReader, isExact: Bool) throws(QueryError) {
+        self.isExact = isExact
         let kind = reader.option()
         algorithm = reader.name
         guard kind == "flat" || kind == "hnsw" else {

@@ -111,18 +111,18 @@ extension QueryParser {
 
     // MARK: Numbers and places
 
-    typealias Bound = (isExclusive: Bool, value: Double)
+    typealias Bound = (isExclusive: Bool, number: ExactNumber)
 
     /// One or two bounds, `longitude latitude radius unit`, or a range of vectors.
     private mutating func readBrackets(of field: Int?) throws(QueryError) -> Predicate {
         guard token.kind != .word else { return try readVectorRange(of: field) }
-        let low = (isExclusive: skip("("), value: try readNumber())
+        let low = try readBound()
         guard low.isExclusive || !skip("]") else { return try add(from: low, to: low, in: field) }
-        let high = (isExclusive: skip("("), value: try readNumber())
+        let high = try readBound()
         guard !skip("]") else { return try add(from: low, to: high, in: field) }
-        let (radius, unit) = (try readNumber(), try readValue("a unit"))
+        let (radius, unit) = (try readNumber().value, try readValue("a unit"))
         try require("]")
-        return try addCircle(at: (low.value, high.value), radius, unit, in: field)
+        return try addCircle(at: (low.number.value, high.number.value), radius, unit, in: field)
     }
 
     /// `@n >= 5`; nil if no operator is next.
@@ -138,33 +138,43 @@ extension QueryParser {
         else {
             throw failure("expected a comparison")
         }
-        let bound = (isExclusive: sign.count == 1, value: try readNumber())
+        let bound = (isExclusive: sign.count == 1, number: try readNumber())
         let range = try add(
-            from: sign.first == "<" ? (false, -.infinity) : bound,
-            to: sign.first == ">" ? (false, .infinity) : bound, in: field)
+            from: sign.first == "<" ? (false, ExactNumber(-.infinity)) : bound,
+            to: sign.first == ">" ? (false, ExactNumber(.infinity)) : bound, in: field)
         return sign == "!=" ? Predicate(.not, [range]) : range
     }
 
     mutating func add(from low: Bound, to high: Bound, in field: Int?) throws(QueryError)
         -> Predicate
     {
-        let first = low.value.ordered + (low.isExclusive ? 1 : 0)
-        let last = high.value.ordered - (high.isExclusive ? 1 : 0)
+        var (first, last) = (low.number, high.number)
+        if schema.format < .third { (first.remainder, last.remainder) = (0, 0) }
+        first.remainder += low.isExclusive ? 1 : 0
+        last.remainder -= high.isExclusive ? 1 : 0
         guard first <= last else { return Predicate(.nothing) }
         return try addLeaf(.numbers(first...last), in: fields(field, ofType: "NUMERIC"))
     }
 
-    private mutating func readNumber() throws(QueryError) -> Double {
-        var sign = 1.0
-        while skip("-") { sign = -sign }
+    private mutating func readNumber() throws(QueryError) -> ExactNumber {
+        guard case (false, let number) = try readBound() else { throw failure("expected a number") }
+        return number
+    }
+
+    /// The parenthesis of an exclusive one may also be in a parameter.
+    private mutating func readBound() throws(QueryError) -> Bound {
+        var (isExclusive, isNegated) = (skip("("), false)
+        while skip("-") { isNegated.toggle() }
         guard [.number, .parameter].contains(token.kind) else { throw failure("expected a number") }
         let (name, text) = (token.text, try readValue("a number"))
-        // Redis ignores a parenthesis in a parameter.
-        guard let number = Double(text: text.drop { $0 == UInt8(ascii: "(") }) else {
+        let digits = text.drop { $0 == UInt8(ascii: "(") }
+        isExclusive = isExclusive || digits.count < text.count
+        guard let value = Double(text: digits) else {
             throw QueryError(
                 "Invalid numeric value (\(text.shown)) for parameter `\(name.shown)`")
         }
-        return sign * number
+        let number = ExactNumber(value, writtenAs: digits)
+        return (isExclusive, isNegated ? number.negated : number)
     }
 
     mutating func addCircle(
@@ -223,7 +233,7 @@ extension QueryParser {
             throw peek(1).kind == .parameter
                 ? .unsupported("GEOSHAPE") : failure("expected a number or VECTOR_RANGE")
         }
-        let radius = try readNumber()
+        let radius = try readNumber().value
         guard radius >= 0 else {
             throw QueryError(
                 "Error parsing vector similarity query: negative radius (\(radius)) "
@@ -231,7 +241,7 @@ extension QueryParser {
             )
         }
         try readVector(of: field)
-        vector?.radius = Float(radius)
+        vector?.setRadius(radius)
         try require("]")
         return Predicate(.isNear)
     }
@@ -248,10 +258,8 @@ extension QueryParser {
                 "Error parsing vector similarity query: query vector blob size (\(bytes.count)) "
                     + "does not match index's expected size (\(format.size)).")
         }
-        guard let floats = format.floats(in: bytes) else {
-            throw QueryError("the query vector is not finite")
-        }
-        vector = VectorClause(field: field, floats, format.metric)
+        vector = VectorClause(field: field, bytes, format)
+        if vector == nil { throw QueryError("the query vector is not finite") }
     }
 
     /// Returns false for an unknown option.

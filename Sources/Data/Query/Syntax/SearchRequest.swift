@@ -213,12 +213,13 @@ public struct SearchRequest: Sendable {
         func read(_ failure: String) throws(QueryError) -> QueryParser.Bound {
             let text = try reader.value()
             let isExclusive = text.first == UInt8(ascii: "(")
-            guard let value = Double(text: text.dropFirst(isExclusive ? 1 : 0)) else {
+            let digits = text.dropFirst(isExclusive ? 1 : 0)
+            guard let value = Double(text: digits) else {
                 throw QueryError(
                     "\(failure): \(reader.name == "FILTER" ? text.shown : ArgumentReader.wrongType)"
                 )
             }
-            return (isExclusive, value)
+            return (isExclusive, ExactNumber(value, writtenAs: digits))
         }
         let field = schema.index(ofField: try reader.value())
         guard reader.name == "GEOFILTER" else {
@@ -226,9 +227,10 @@ public struct SearchRequest: Sendable {
                 from: read("Bad lower range"), to: read("Bad upper range"), in: field)
         }
         let place = try (
-            read("Bad arguments for <lon>").value, read("Bad arguments for <lat>").value
+            read("Bad arguments for <lon>").number.value,
+            read("Bad arguments for <lat>").number.value
         )
-        let radius = try read("Bad arguments for <radius>").value
+        let radius = try read("Bad arguments for <radius>").number.value
         return try parser.addCircle(at: place, radius, reader.value()[...], in: field)
     }
 

@@ -31,7 +31,7 @@ struct SearchPage: MatchConsumer {
         let fields = request.fields(
             of: contents, key: Array(hit.owner.dropFirst(8)), distance: hit.distance,
             sizeMax: sizeMax - size)
-        size += hit.owner.count + Reply.array(fields ?? []).memorySize
+        size += hit.owner.count + (hit.sortKey?.count ?? 0) + Reply.array(fields ?? []).memorySize
         guard let fields, size <= sizeMax else { throw .replyTooLarge(sizeMax: sizeMax) }
         results.append((hit, fields))
     }

@@ -124,6 +124,9 @@ final class QueryRun {
         guard failure.cause != .tooExpensive else {
             return end("ERR", QueryFailure.tooExpensiveText)
         }
+        guard failure.cause != .sortKeysTooLarge else {
+            return end("ERR", QueryFailure.sortKeysText)
+        }
         // The deadline has come, and an earlier failure tells why.
         if failure.cause != .timedOut { lastFailure = failure }
         if failure.cause != .moved, failure.cause != .timedOut { service.avoid(failure.node) }
@@ -154,7 +157,7 @@ final class QueryRun {
             end("TRYAGAIN", "the replicas differ in too many keys: wait for anti-entropy repair")
         case .unindexed:
             end("TRYAGAIN", "the index is being built, and scanning the keys has timed out")
-        case .timedOut, .tooExpensive, nil:
+        case .timedOut, .tooExpensive, .sortKeysTooLarge, nil:
             end("TRYAGAIN", "the query has timed out: narrow it, or raise its TIMEOUT")
         }
     }

@@ -74,6 +74,9 @@ final class ResultAssembly<Consumer: MatchConsumer> {
     private func readMatches(_ statistics: TextStatistics) {
         let request = query.request
         let hits = ranking.update { $0.sorted(for: request) }
+        guard !ranking.update({ $0.hasOverflowed }) else {
+            return finish(CommandFailure("ERR " + QueryFailure.sortKeysText))
+        }
         let (wanted, sources, isLast) = progress.update {
             $0.total = $0.total.map { min($0, request.vector?.count ?? .max) }
             let ranks = $0.ranks.clamped(to: hits.indices)

@@ -16,7 +16,7 @@ struct CandidatePage: Sendable {
         var sortKey: Range<Int>?
         var verdict = Verdict()
         var isMatch = false
-        var distance: Float?
+        var distance: Double?
         var score = 0.0
 
         /// On the wire: never change these two.

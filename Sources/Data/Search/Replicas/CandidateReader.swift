@@ -146,7 +146,9 @@ struct CandidateReader {
         )
         try reader.scan(positions) { key, record in
             scannedCount += 1
-            guard !isOverScanLimit, spend(2048 + 8 * record.count, at: key.position) else {
+            guard !isOverScanLimit,
+                spend(Self.work(ofObjectWithSize: record.count), at: key.position)
+            else {
                 return false
             }
             guard index.covers(key), let contents = reader.contents(of: key, record, in: [index])[0]
@@ -212,14 +214,27 @@ struct CandidateReader {
     }
 
     private mutating func evaluate(
-        _ candidate: inout CandidatePage.Candidate, _ contents: KeyContents?
+        _ candidate: inout CandidatePage.Candidate, _ given: KeyContents?
     ) {
         candidate.verdict = matcher.verdict(on: row)
         guard candidate.verdict.ifNear || candidate.verdict.ifFar else { return }
+        let isCut = matcher.hasCutSortKey(row)
+        var contents = given
+        if given == nil,
+            isCut || candidate.verdict.needsDistance && query.request.vector?.needsContents == true
+        {
+            let key = page.key(of: candidate)
+            contents = readContents(of: key)
+            guard contents?.fingerprint == candidate.fingerprint, contents?.state == .shown else {
+                return page.disputed.append(key)
+            }
+        }
         candidate.score = matcher.score(of: row, candidate.verdict, order.statistics)
         if let range = matcher.sortKey(in: row) {
-            candidate.sortKey = page.bytes.count..<page.bytes.count + range.count
-            page.bytes += row.bytes[range]
+            let sortKey = isCut ? contents.map { matcher.sortKey(of: $0)[...] } : nil
+            let start = page.bytes.count
+            page.bytes += sortKey ?? row.bytes[range]
+            candidate.sortKey = start..<page.bytes.count
         }
         if candidate.verdict.needsDistance, let clause = query.request.vector {
             work += clause.size
@@ -228,6 +243,18 @@ struct CandidateReader {
         }
         candidate.isMatch = matcher.matches(candidate.verdict, distance: candidate.distance)
     }
+
+    /// For what the records have only a part of. Nil if the object is missing or unreadable.
+    private mutating func readContents(of key: ObjectKey) -> KeyContents? {
+        guard let record = try? view.snapshot.read(RecordKey.head(of: key), from: .objects) else {
+            return nil
+        }
+        work += Self.work(ofObjectWithSize: record.count)
+        let reader = ObjectReader(view.snapshot, flushStamp: order.flushStamp)
+        return reader.contents(of: key, record.span, in: [query.index])[0]
+    }
+
+    private static func work(ofObjectWithSize size: Int) -> Int { 2048 + 8 * size }
 
     private mutating func measureDistances() throws(ReadFailure) {
         guard let clause = query.request.vector, !unmeasured.isEmpty else { return }

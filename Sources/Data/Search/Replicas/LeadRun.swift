@@ -175,6 +175,7 @@ final class LeadRun {
     private func finishPage(_ counted: Tally) {
         tally = counted
         guard tally.result.disputed.count <= Self.disputedMax else { return fail(.diverged) }
+        guard !tally.ranking.hasOverflowed else { return fail(.sortKeysTooLarge) }
         if let next = tally.next {
             let isEnough = !tally.result.unindexed.isEmpty || 3 * elapsedMs > order.task.timeoutMs
             guard order.task.isEstimate, isEnough else {

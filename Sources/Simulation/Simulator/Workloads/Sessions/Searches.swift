@@ -1,9 +1,9 @@
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlacement
-internal import MartletQuery
 internal import MartletRESP
 internal import MartletRecords
+internal import MartletSearch
 
 /// Clients write to the fields of a few hashes or documents, and query their index.
 ///
@@ -97,7 +97,7 @@ final class Searches: Routine {
             let topology = node.process?.shards[0].topology
         else { return }
         let (all, name) = (topology.indexes.all, Array(round.prefix.utf8))
-        let format = topology.featureLevel < .sixth ? [] : [IndexSchema.formatOption]
+        let format = SearchService.formatOptions(at: topology.featureLevel)
         let words =
             ["ON", round.isJSON ? "JSON" : "HASH", "PREFIX", "1", round.prefix, "SCHEMA"]
             + ItemQuery.schema(isJSON: round.isJSON)
