@@ -1,3 +1,4 @@
+import Foundation
 import MartletRESP
 import Testing
 
@@ -19,8 +20,13 @@ extension ClusterScenarios.LimitScenarios {
             let words = [command == "LPOP" ? "RPUSH" : "SET", key].map { Array($0.utf8) }
             try #require(try !client.call(words + [value]).isError)
         }
-        #expect(
-            try client.pipeline(keys.map { [command, $0] }).count { $0 == .bulk(value) } == 100)
+        try client.send(keys.map { "\(command) \($0)\r\n" }.joined())
+        for _ in keys {
+            // Steadily, but more slowly than the node writes.
+            usleep(20_000)
+            let isWhole = try client.receive() == .bulk(value)
+            #expect(isWhole)
+        }
     }
 
     private func text(_ size: Int) -> String { String(repeating: "x", count: size) }
