@@ -457,6 +457,7 @@ let package = Package(
         tests(
             "StorageTests",
             ["CRocksDB", "Causality", "Engine", "Essentials", "Records", "Storage", "TestStorage"]),
+        tests("BackupStoreTests", ["BackupStore", "Storage"]),
         tests("ScriptingTests", ["RESP", "ScriptInterface", "Scripting"]),
         tests("LoggingTests", ["Essentials", "Logging", "TestSupport"]),
         tests("SettingsTests", ["Logging", "Placement", "Platform", "Settings"]),
