@@ -60,9 +60,13 @@ public final class ListeningSocket: Sendable {
         let descriptor = socket(native.family, socketKind, 0)
         guard descriptor >= 0 else { throw .last(operation: "creating a socket", subject: name) }
         // A restart must not wait for the connections of the process before to leave TIME_WAIT.
-        setOption(SO_REUSEADDR, SOL_SOCKET, to: true, on: descriptor)
-        if native.family == AF_INET6 {
-            setOption(IPV6_V6ONLY, Int32(IPPROTO_IPV6), to: !isDualStack, on: descriptor)
+        guard setOption(SO_REUSEADDR, SOL_SOCKET, to: true, on: descriptor),
+            native.family != AF_INET6
+                || setOption(IPV6_V6ONLY, Int32(IPPROTO_IPV6), to: !isDualStack, on: descriptor)
+        else {
+            let error = PlatformError.last(operation: "configuring a socket", subject: name)
+            close(descriptor)
+            throw error
         }
         let isBound = unsafe native.withPointer { unsafe bind(descriptor, $0, $1) == 0 }
         guard isBound, listen(descriptor, backlog) == 0 else {
@@ -76,9 +80,10 @@ public final class ListeningSocket: Sendable {
 
     private static func setOption(
         _ option: Int32, _ level: Int32, to isOn: Bool, on descriptor: Int32
-    ) {
+    ) -> Bool {
         var value: Int32 = isOn ? 1 : 0
-        unsafe setsockopt(descriptor, level, option, &value, socklen_t(MemoryLayout<Int32>.size))
+        let size = socklen_t(MemoryLayout<Int32>.size)
+        return unsafe setsockopt(descriptor, level, option, &value, size) == 0
     }
 
     private static func resolve(

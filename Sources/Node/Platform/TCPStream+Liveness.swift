@@ -4,6 +4,9 @@ internal import MartletCUV
 
 /// Dealing with a peer that has fallen silent.
 extension TCPStream {
+    /// Linux rejects a longer `TCP_KEEPIDLE`, and keeps its default of two hours.
+    public static let keepAliveSecondsMax = 32_767
+
     /// Makes the kernel probe a silent peer after `idleSeconds`, so that a dead one is noticed.
     public func setKeepAlive(idleSeconds: UInt32) {
         if state == .open { unsafe uv_tcp_keepalive(handle, 1, idleSeconds) }

@@ -1,3 +1,5 @@
+internal import MartletPlatform
+
 extension Setting {
     static let clients: [Setting] = [
         Setting(
@@ -18,7 +20,8 @@ extension Setting {
             Connection pools rely on idle connections staying open: use 0, or several minutes.
             """),
         Setting(
-            .clients, "tcp-keepalive", \.keepaliveSeconds, TimeSpan(.seconds, 0...86_400),
+            .clients, "tcp-keepalive", \.keepaliveSeconds,
+            TimeSpan(.seconds, 0...TCPStream.keepAliveSecondsMax),
             default: "300", isChangeable: true,
             "interval of TCP keepalive probes (0: none)",
             """

@@ -73,6 +73,12 @@ import Testing
         #expect(complaint(store, ["save": "", "appendonly": "yes"]) == nil)
     }
 
+    @Test func `a keepalive interval that the kernel would reject is refused`() {
+        let store = ConfigurationStore(Configuration())
+        #expect(complaint(store, ["tcp-keepalive": "32767"]) == nil)
+        #expect(complaint(store, ["tcp-keepalive": "40000"])?.contains("32767") == true)
+    }
+
     @Test func `a password can be set and is not shown`() {
         let store = ConfigurationStore(Configuration())
         #expect(complaint(store, ["requirepass": "hunter2"]) == nil)
