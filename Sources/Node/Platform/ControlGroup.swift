@@ -43,7 +43,17 @@ public struct ControlGroup: Sendable {
         // Version 1 reports "unlimited" as a number close to Int.max.
         return memoryDirectories.flatMap { directory in
             files.compactMap { Int(FileSystem.line("\(directory)/\($0)")) }
+                + Self.inheritedMemoryLimits(in: directory)
         }.filter { $0 < 1 << 62 }.min()
+    }
+
+    /// Version 1 also reports the limit of ancestors that a container cannot see.
+    private static func inheritedMemoryLimits(in directory: String) -> [Int] {
+        let statistics = (try? FileSystem.readText(directory + "/memory.stat")) ?? ""
+        return statistics.split(separator: "\n").compactMap { line in
+            let words = line.split(separator: " ")
+            return words.count == 2 && words[0] == "hierarchical_memory_limit" ? Int(words[1]) : nil
+        }
     }
 
     private static func directories(

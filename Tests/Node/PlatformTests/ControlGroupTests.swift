@@ -53,6 +53,16 @@ import Testing
         #expect(found == (quota == "-1" ? (nil, nil) : (2.5, 8192)))
     }
 
+    @Test func `version 1 reports the limit of an ancestor that is not mounted`() throws {
+        let found = try limits(
+            "3:memory:/pod/a\n", "32 20 0:28 /pod/a @ ro - cgroup cgroup rw,memory",
+            [
+                "memory.limit_in_bytes": "9223372036854771712",
+                "memory.stat": "rss 1\nhierarchical_memory_limit 8192\nhierarchical_memsw_limit 2",
+            ])
+        #expect(found.memory == 8192)
+    }
+
     @Test func `without cgroups or limits there are none`() throws {
         #expect(try limits("", "", [:]) == (nil, nil))
         #expect(try limits("0::/\n", unified, ["cpu.max": "max 100000"]) == (nil, nil))
