@@ -1,11 +1,11 @@
-public import MartletRDB
+internal import MartletRDB
 
 /// The `IDMP` options of streams. The source has already decided which `XADD` is a duplicate, and
 /// the cluster keeps no producer IDs.
 extension AOFCommand {
     /// Whether the command changes only the source's deduplication state. Redis propagates an
     /// `XADD` that added an entry with that entry's ID, and a duplicate with its `*`.
-    public var onlyDeduplicates: Bool {
+    var onlyDeduplicates: Bool {
         guard name == "xadd" else { return name == "xcfgset" || name == "xidmprecord" }
         guard let (_, idIndex) = deduplicationOption else { return false }
         return keyword(at: idIndex) == "*"

@@ -9,6 +9,10 @@ extension AOFCommand {
     /// change would corrupt a migration that is resumed by another release.
     private static let (wholeCountMax, wholeSizeMax) = (100_000, 16 << 20)
 
+    /// Whether it only changes what Martlet does not keep. `BITCONVERT` turns a string into Redis'
+    /// bitmap type, and precedes the write that caused that.
+    public var changesNoValue: Bool { name == "bitconvert" || onlyDeduplicates }
+
     /// The database to which a `MOVE` or a `COPY` writes, if it names one.
     public var destinationDatabase: UInt64? {
         guard name == "move" || name == "copy" else { return nil }
@@ -45,7 +49,7 @@ extension AOFCommand {
     var presumedKeys: [[UInt8]] {
         let keyless = ["swapdb", "cluster", "trimslots", "eval", "evalsha", "function"]
         guard !keyless.contains(name) else { return [] }
-        return Array(arguments.dropFirst(name == "pfdebug" ? 2 : 1).prefix(1))
+        return Array(arguments.dropFirst(name == "pfdebug" || name == "bless" ? 2 : 1).prefix(1))
     }
 
     /// The slots of Redis' `TRIMSLOTS RANGES count first last ...` or Valkey's `CLUSTER FLUSHSLOT`.

@@ -28,7 +28,7 @@ public enum Translation: Sendable, Equatable {
     public init(_ command: AOFCommand, arrivalMs: UInt64, _ selection: KeySelection) {
         switch command.name {
         case "ping", "select", "multi", "exec", "replconf", "script": self = .nothing
-        case _ where command.onlyDeduplicates: self = .nothing
+        case _ where command.changesNoValue: self = .nothing
         // An index changes no keys, and the source sends the deletions of `DD` by themselves.
         // Its definition is polled. Redis 8 puts an underscore before these names.
         case _ where command.name.hasPrefix("_ft."),

@@ -288,7 +288,7 @@ struct RedisImport {
             }
             command.arguments = command.arguments[..<3] + (replaces ? ["REPLACE".storedBytes] : [])
         }
-        guard !command.onlyDeduplicates else { return }
+        guard !command.changesNoValue else { return }
         command.normalizeOptions()
         let flags = CommandUse(in: ArgumentList(command.arguments))?.spec.flags ?? []
         // Redis logs a PFCOUNT that has updated its cache.

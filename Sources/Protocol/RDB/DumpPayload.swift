@@ -72,7 +72,7 @@ public enum DumpPayload {
         return "RDB version \(Int(footer[1]) << 8 | Int(footer[0])), type \(payload[0])"
     }
 
-    /// Reads a payload of Redis up to 8.10 or of Valkey up to 9.1.
+    /// Reads a payload of Redis up to 8.12 or of Valkey up to 9.1.
     ///
     /// A collection is not empty, and has no duplicate names and no NaN score. A sorted set is in
     /// ascending order. Hash fields may have expired already.

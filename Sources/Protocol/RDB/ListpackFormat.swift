@@ -6,7 +6,8 @@ public import MartletObjects
 /// which it has, and a server can crash on the other one.
 public enum ListpackFormat: String, Sendable {
     case old
-    /// As Redis 8.8 and Valkey 9.1 have it.
+    /// As Valkey 9.1 and the first releases of Redis 8.8 and 8.10 have it. Later releases of Redis
+    /// expect it in RDB versions 14 and 15 only.
     case new
 
     private static let differingSizes = [1 << 14 - 1, 1 << 21 - 1, 1 << 28 - 1]

@@ -35,10 +35,15 @@ enum TypeCode: UInt8 {
     case templateHashListpackByID = 30
     case templateHash = 31
     case templateHashByID = 32
+    /// From version 16 on. Before, some builds used this code for a rate limiter.
+    case bitmap = 33
+    case expiringSetListpack = 34
+    case expiringSet = 35
 
     init(_ byte: UInt8, in version: RDBVersion) throws(RDBError) {
         guard let code = TypeCode(rawValue: byte),
-            !version.isValkey || byte <= Self.expiringHashByVendor.rawValue
+            !version.isValkey || byte <= Self.expiringHashByVendor.rawValue,
+            version.number >= 16 || byte < Self.bitmap.rawValue
         else { throw .unsupported("RDB type \(byte)") }
         self = code
     }
@@ -46,6 +51,8 @@ enum TypeCode: UInt8 {
 
 /// An item that is not a key.
 enum Opcode: UInt8 {
+    /// The next key is never evicted. It has no operands.
+    case noEviction = 241
     case hashTemplate = 242
     /// In Redis, module metadata of the next key. In Valkey, a slot migration in progress.
     case keyMetadataOrSlotImport = 243

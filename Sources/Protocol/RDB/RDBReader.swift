@@ -19,6 +19,9 @@ public struct RDBReader: Sendable {
         case unsupported(kind: String, name: [UInt8])
     }
 
+    /// The kind of the item that follows a key which Redis' `BLESS` has protected from eviction.
+    public static let noEviction = "NO-EVICT flag of a key"
+
     /// More than a cluster stores.
     private static let librarySizeMax = 16 << 20
     /// Names are read even if values are not; Martlet's keys are far shorter.
@@ -37,6 +40,8 @@ public struct RDBReader: Sendable {
     private var database: UInt64 = 0
     private var templates = HashTemplates()
     private var isFinished = false
+    /// The latest key, if its `noEviction` item is yet to be returned.
+    private var protectedKey: [UInt8]?
 
     public static func startsFile(_ input: inout RDBInput) throws -> Bool {
         RDBVersion.magicSize(of: try input.peek(RDBVersion.headerSize)) != nil
@@ -55,8 +60,9 @@ public struct RDBReader: Sendable {
     /// - Parameter sink: if it gets parts, the key's contents are only the last one.
     public mutating func next(from input: inout RDBInput, sink: PartSink? = nil) throws -> Item? {
         var deadlineMs: UInt64?
-        var hasMetadata = false
+        var (hasMetadata, isProtected) = (false, false)
         libraryCode = nil
+        if let name = protectedKey.take() { return .unsupported(kind: Self.noEviction, name: name) }
         while !isFinished {
             let byte = try input.readByte()
             switch Opcode(rawValue: byte) {
@@ -64,6 +70,7 @@ public struct RDBReader: Sendable {
                 var key = try readKey(TypeCode(byte, in: version), from: &input, sink)
                 key.deadlineMs = deadlineMs
                 if hasMetadata { key.contents = .unsupported("key with module metadata") }
+                if isProtected { protectedKey = key.name }
                 return .key(key)
             case .expiryMs:
                 let time = try input.readInteger(size: 8)
@@ -75,8 +82,9 @@ public struct RDBReader: Sendable {
             case .databaseSize: try input.skipLengths(2)
             case .slotInfo: try input.skipLengths(3)
             case .auxiliaryField: try readAuxiliaryField(from: &input)
-            case .hashTemplate where version.isValkey:
+            case .hashTemplate where version.isValkey, .noEviction where version.isValkey:
                 throw RDBError.unsupported("RDB type \(byte)")
+            case .noEviction: isProtected = true
             case .hashTemplate: try templates.readTemplate(from: &input)
             case .keyMetadataOrSlotImport where version.isValkey:
                 guard acceptsSlotImports else {

@@ -10,9 +10,11 @@ public struct RDBVersion: Sendable, Equatable {
     public static let redis7 = RDBVersion(known: 10)
     /// Redis 7.4, the first with hash field expiry.
     public static let redis74 = RDBVersion(known: 12)
+    /// Redis 8.8 and later read its listpacks as `ListpackFormat.new`.
+    public static let redis88 = RDBVersion(known: 14)
     public static let valkey9 = RDBVersion(known: 80)
-    /// Redis 8.10.
-    private static let redisMax = 15
+    /// Redis 8.12.
+    private static let redisMax = 17
 
     private init(known number: Int) { self.number = number }
 
@@ -22,6 +24,8 @@ public struct RDBVersion: Sendable, Equatable {
     }
 
     public var hasFieldExpiry: Bool { number >= Self.redis74.number }
+    /// Whether a stream keeps what its groups' `lag` is derived from.
+    public var hasStreamCounters: Bool { number >= Self.redis7.number }
     var isValkey: Bool { number >= Self.valkey9.number }
     var hasChecksum: Bool { number >= 5 }
     /// Redis leaves it out of the payloads that it sends to replicas, as for `HIMPORT`.

@@ -3,18 +3,25 @@ public import MartletObjects
 
 /// Writes an RDB file in pieces.
 public struct RDBWriter: Sendable {
-    private let version: RDBVersion
+    public private(set) var version: RDBVersion
+    private let isVersionFixed: Bool
+    private let firstHeader: [UInt8]
     private let listpacks: ListpackFormat
     private var pending: [UInt8]
     /// Of the bytes that have been taken.
     private var checksum: UInt64 = 0
+    private var takenSize = 0
 
-    /// Hash field expiries are left out unless `version.hasFieldExpiry`.
-    public init(version: RDBVersion, listpacks: ListpackFormat = .old) {
+    /// - Parameter version: what it cannot hold is left out. With nil, the file gets the oldest
+    ///   version that holds all its values, and the caller overwrites its start with `header` last.
+    public init(version: RDBVersion?, listpacks: ListpackFormat = .old) {
         self.listpacks = listpacks
-        self.version = version
-        pending = version.header + [Opcode.database.rawValue, 0]
+        (self.version, isVersionFixed) = (version ?? .redis5, version != nil)
+        firstHeader = self.version.header
+        pending = firstHeader + [Opcode.database.rawValue, 0]
     }
+
+    public var header: [UInt8] { version.header }
 
     /// The keys that follow are in this database; at first that is 0.
     public mutating func select(database: UInt8) {
@@ -31,6 +38,10 @@ public struct RDBWriter: Sendable {
     public mutating func append(
         key: [UInt8], part: Value, at index: Int, of outline: ValueOutline, deadlineMs: UInt64?
     ) {
+        // Later versions read the earlier keys as they are.
+        if !isVersionFixed, outline.versionMin.number > version.number {
+            version = outline.versionMin
+        }
         let type = part.typeCode(in: version, partOf: outline)
         if index == 0 {
             if let deadlineMs {
@@ -47,6 +58,7 @@ public struct RDBWriter: Sendable {
     public mutating func take() -> [UInt8] {
         defer { pending = [] }
         checksum = CRC64.checksum(pending, in: 0..<pending.count, continuing: checksum)
+        takenSize += pending.count
         return pending
     }
 
@@ -54,7 +66,19 @@ public struct RDBWriter: Sendable {
     public consuming func finish() -> [UInt8] {
         pending.append(Opcode.end.rawValue)
         var bytes = take()
-        bytes.appendLittleEndian(checksum)
+        bytes.appendLittleEndian(checksum ^ headerCorrection)
         return bytes
+    }
+
+    /// The checksum is linear: that of the changed bits, and of zeros for all others, corrects it.
+    private var headerCorrection: UInt64 {
+        guard header != firstHeader else { return 0 }
+        let zeros = [UInt8](repeating: 0, count: 64 << 10)
+        var correction = CRC64.checksum(zip(header, firstHeader).map(^), in: header.indices)
+        for start in stride(from: header.count, to: takenSize, by: zeros.count) {
+            let range = 0..<min(zeros.count, takenSize - start)
+            correction = CRC64.checksum(zeros, in: range, continuing: correction)
+        }
+        return correction
     }
 }

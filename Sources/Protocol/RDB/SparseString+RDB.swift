@@ -67,9 +67,10 @@ extension [UInt8] {
 }
 
 extension DumpPayload {
-    /// The length that the payload of a string announces; nil for any other payload.
+    /// The length that the payload of a string or a bitmap announces; nil for any other payload.
     public static func stringSize(in payload: [UInt8]) -> Int? {
-        guard payload.first == TypeCode.string.rawValue else { return nil }
+        guard let type = payload.first.flatMap(TypeCode.init), type == .string || type == .bitmap
+        else { return nil }
         var input = RDBInput(Array(payload.dropFirst().prefix(32)))
         return try? Int(min(input.peekStringSize(), UInt64(2 * SparseString.sizeMax)))
     }

@@ -20,7 +20,7 @@ extension Value {
         case .hash where version.hasFieldExpiry && outline.hasFieldExpiry:
             version.isValkey ? .expiringHashByVendor : .expiringHash
         case .hash: .hash
-        case .stream: version.number < RDBVersion.redis7.number ? .stream1 : .stream2
+        case .stream: version.hasStreamCounters ? .stream2 : .stream1
         case .document: .module
         }
     }

@@ -10,6 +10,9 @@ public enum RDBContents: Sendable, Equatable {
     case tooLarge
     /// The text names the type, such as "array" or "module type MBbloom--".
     case unsupported(String)
+
+    /// Redis 8.12 has these.
+    public static let expiringSetName = "set with member expiries"
 }
 
 /// Decodes one value of any encoding. A value that exceeds the size limit is skipped to its end.
@@ -26,7 +29,8 @@ struct ValueDecoder {
         _ type: TypeCode, from input: inout RDBInput, version: RDBVersion,
         templates: HashTemplates = HashTemplates(), within budget: ValueBudget
     ) throws -> RDBContents {
-        let isSet = type == .set || type == .setIntset || type == .setListpack
+        let isSet = [.set, .setIntset, .setListpack, .expiringSet, .expiringSetListpack].contains(
+            type)
         var decoder = ValueDecoder(
             version: version, templates: templates, isSet: isSet, budget: budget)
         return try decoder.decode(type, from: &input)
@@ -43,6 +47,11 @@ struct ValueDecoder {
             return budget.isExceeded ? .tooLarge : .value(.string(bytes))
         case .list, .listZiplist, .quicklistOfZiplists, .quicklist, .set, .setIntset, .setListpack:
             try readElements(type, from: &input)
+        case .expiringSet, .expiringSetListpack:
+            if try readExpiringMembers(type, from: &input) {
+                return .unsupported(RDBContents.expiringSetName)
+            }
+        case .bitmap: return try input.readBitmap(within: &budget)
         case .sortedSetWithTextScores, .sortedSet, .sortedSetZiplist, .sortedSetListpack:
             try readMembers(type, from: &input)
         case .hash, .expiringHashByVendor, .expiringHash:
@@ -124,6 +133,27 @@ struct ValueDecoder {
         _ format: PackedReader.Format, from input: inout RDBInput
     ) throws {
         try readPacked(format, width: 1, from: &input) { try $0.add($1[0]) }
+    }
+
+    /// Returns whether any member expires. The earliest expiry comes first, and each member has
+    /// its own, or 0: before it in a plain set, and after it in a listpack.
+    private mutating func readExpiringMembers(_ type: TypeCode, from input: inout RDBInput) throws
+        -> Bool
+    {
+        var expires = false
+        try input.skip(8)
+        if type == .expiringSetListpack {
+            try readPacked(.listpack, width: 2, from: &input) {
+                if Int64(decimal: $1[1]) != 0 { expires = true }
+                try $0.add($1[0])
+            }
+        } else {
+            for _ in 0..<(try readCount(from: &input)) {
+                if try input.readLength() != 0 { expires = true }
+                try add(budget.readString(from: &input))
+            }
+        }
+        return expires
     }
 
     private mutating func readMembers(_ type: TypeCode, from input: inout RDBInput) throws {

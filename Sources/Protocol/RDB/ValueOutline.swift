@@ -11,12 +11,17 @@ public struct ValueOutline: Sendable {
     private(set) var earliestFieldExpiryMs: UInt64?
     private(set) var entryCount = 0
     private(set) var firstID: StreamID?
+    /// Whether it is a stream with counters that do not follow from its entries.
+    public private(set) var hasStreamCounters = false
 
     public init() {}
 
     public init(_ whole: Value) { add(whole) }
 
     public var hasFieldExpiry: Bool { earliestFieldExpiryMs != nil }
+
+    /// The oldest version that holds all of it.
+    var versionMin: RDBVersion { hasFieldExpiry ? .redis74 : hasStreamCounters ? .redis7 : .redis5 }
 
     public mutating func add(_ part: Value) {
         partCount += 1
@@ -33,6 +38,14 @@ public struct ValueOutline: Sendable {
             count += [UInt8].nodes(of: stream.entries).count
             entryCount += stream.entries.count
             firstID = firstID ?? stream.entries.first?.id
+            let derived = StreamCounters(
+                StreamMetadata(lastID: stream.metadata.lastID, entriesAdded: Int64(entryCount)),
+                length: entryCount, firstID: firstID)
+            hasStreamCounters =
+                stream.metadata.maxDeletedID != .zero || stream.metadata.entriesAdded > entryCount
+                || stream.groups.map(\.state).contains {
+                    ![nil, derived.entriesAdded(upTo: $0.lastDeliveredID)].contains($0.entriesRead)
+                }
         }
     }
 }

@@ -26,16 +26,16 @@ import Testing
         #expect(DumpPayload.encode(.list([[0x61]])) == payload(hex("01 01 0161"), version: 10))
     }
 
-    @Test func `versions up to 15 and 80 are accepted`() {
+    @Test func `versions up to 17 and 80 are accepted`() {
         let accepted = (0...255).filter { (try? decode(payload([0, 0], version: $0))) != nil }
-        #expect(accepted == Array(0...15) + [80])
+        #expect(accepted == Array(0...17) + [80])
     }
 
     @Test func `only Redis 8 may leave out the checksum`() {
         let accepted = (0...UInt8.max).filter {
             (try? decode([0, 1, 0x61, $0, 0] + hex("0000000000000000"))) != nil
         }
-        #expect(accepted == [12, 13, 14, 15])
+        #expect(accepted == Array(12...17))
     }
 
     @Test func `a listpack entry of 16,383 bytes may end in either form of its size`() throws {

@@ -115,8 +115,8 @@ import Testing
         var changed = bytes
         changed[13] ^= 1
         #expect(throws: RDBError.corrupt("wrong checksum")) { try items(in: changed) }
-        #expect(throws: RDBError.unsupported("RDB version 16")) {
-            try items(in: file([], header: "REDIS0016"))
+        #expect(throws: RDBError.unsupported("RDB version 18")) {
+            try items(in: file([], header: "REDIS0018"))
         }
         #expect(throws: RDBError.unsupported("RDB type 24")) {
             try items(in: file([key("k", [24])], header: "VALKEY080"))
@@ -127,6 +127,29 @@ import Testing
         let disabled = Array(file([last]).dropLast(8)) + [UInt8](repeating: 0, count: 8)
         #expect(try items(in: disabled) == [lastItem])
         #expect(try items(in: text("REDIS0004") + last + [0xFF]) == [lastItem])
+    }
+
+    @Test func `without a given version, a file gets the oldest that holds its values`() throws {
+        let entry = StreamEntry(id: StreamID(ms: 1, sequence: 0), fields: [[0x61], [0x62]])
+        let trimmed = StreamValue(metadata: StreamMetadata(entriesAdded: 7), entries: [entry])
+        let steps: [(value: Value, version: Int)] = [
+            (.string([UInt8](repeating: 1, count: 70_000)), 9),
+            (.stream(StreamValue(entries: [entry])), 9), (.stream(trimmed), 10),
+            (RDBSamples.expiring, 12), (.list([[0x61]]), 12),
+        ]
+        for last in steps.indices {
+            var (writer, bytes) = (RDBWriter(version: nil), [UInt8]())
+            for (value, _) in steps[...last] {
+                writer.append(key: text("k"), value: value, deadlineMs: nil)
+                bytes += writer.take()
+            }
+            #expect(writer.version.number == steps[last].version)
+            bytes.replaceSubrange(writer.header.indices, with: writer.header)
+            bytes += writer.finish()
+            #expect(
+                try items(in: bytes, chunkSize: 1000)
+                    == steps[...last].map { item("k", .value($0.value)) })
+        }
     }
 
     @Test(arguments: [RDBVersion.redis5, .redis74, .valkey9])

@@ -70,8 +70,12 @@ enum DumpCommands {
     private static func restore(_ arguments: ArgumentList) throws(CommandFailure) -> KeyOperation {
         let request = try parseRestore(arguments)
         let size = request.payload.count
+        // A few bytes of a bitmap can stand for a long string.
+        let expandedSize = DumpPayload.stringSize(in: request.payload) ?? 0
+        var workload = WorkEstimate.restores(size)
+        workload.fixed = max(workload.fixed, expandedSize)
         return KeyOperation(
-            .readModifyWrite, payloadSize: size, workload: .restores(size),
+            .readModifyWrite, payloadSize: size, workload: workload,
             traits: KeyOperation.Traits(restoring: request.payload).union(.mayKeepValue)
         ) { input throws(CommandFailure) in
             try evaluate(request, input)

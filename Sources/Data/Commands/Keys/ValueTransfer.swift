@@ -174,15 +174,14 @@ extension Operation {
 }
 
 extension EvaluationInput {
-    /// Decodes a `DUMP` payload within the limit of its type. Only a string's begins with 0.
+    /// Decodes a `DUMP` payload within the limit of its type.
     func value(ofPayload payload: [UInt8], command: DumpPayload.CommandLimits? = nil)
         throws(CommandFailure) -> Value
     {
         let sizeMax = min(collectionSizeMax, Object.payloadSizeMax)
-        guard payload.first == 0 else {
+        guard let length = DumpPayload.stringSize(in: payload) else {
             return try Value(payload: payload, sizeMax: sizeMax, command: command)
         }
-        let length = DumpPayload.stringSize(in: payload) ?? 0
         let isPaged = valueSizeMax < length && length <= stringSizeMax
         let value = try Value(
             payload: payload, sizeMax: isPaged ? sizeMax : valueSizeMax, command: command)
@@ -223,8 +222,7 @@ extension Value {
             case .versionOrChecksum:
                 throw CommandFailure("ERR DUMP payload version or checksum are wrong")
             case .badFormat: throw CommandFailure("ERR Bad data format")
-            // A payload begins with its type, which is 0 for a string.
-            case .tooLarge where payload.first == 0: throw .tooLarge
+            case .tooLarge where DumpPayload.stringSize(in: payload) != nil: throw .tooLarge
             case .tooLarge: throw .collectionTooLarge(sizeMax: sizeMax)
             case .elementTooLarge: throw .tooLarge
             case .expandsTooFar:

@@ -129,8 +129,9 @@ extension Applier {
         case .key(let key): return try await interpret(key, after: parts)
         case .unsupported(let kind, let name):
             if let code = reader.libraryCode { return .library(code) }
-            // A module's own state, such as its indexes. The first report has named the module.
-            return kind == "module data" ? .nothing : .refused(reason: kind, name: name)
+            // Neither is part of a value. The first report has named the module, or `BLESS`.
+            let isIgnored = kind == "module data" || kind == RDBReader.noEviction
+            return isIgnored ? .nothing : .refused(reason: kind, name: name)
         }
     }
 

@@ -30,8 +30,10 @@ struct SourceReader {
         var isExact = true
     }
 
-    static let noRoom = "a document that is larger than the room below the source's maxmemory"
+    static let noRoom = "a document or bitmap larger than the room below the source's maxmemory"
 
+    /// These cannot be read in parts.
+    private static let wholeTypes = [DocumentValue.typeName, "bitmap"]
     private static let lengthCommands = [
         "string": "STRLEN", "hash": "HLEN", "set": "SCARD", "list": "LLEN", "zset": "ZCARD",
         "stream": "XLEN",
@@ -43,18 +45,20 @@ struct SourceReader {
     /// Redis 6.2 reports and replicates TTLs, and not expiry times.
     let hasRelativeTTLs: Bool
     private let hasFieldTTLs: Bool
+    private let hasMemberTTLs: Bool
 
     init(_ connection: SourceConnection) throws {
         let info = try connection.info("server")
         (self.connection, hasRelativeTTLs) = (connection, info.isOlder(than: 7))
         let valkey = info["valkey_version"].flatMap { Int($0.prefix { $0 != "." }) }
         hasFieldTTLs = valkey.map { $0 >= 9 } ?? !info.isOlder(than: 7, 4)
+        hasMemberTTLs = !info.isOlder(than: 8, 12)
         // Where it exists, this keeps the reads from changing which keys are evicted next.
         _ = try connection.callIfAllowed("CLIENT", "NO-TOUCH", "ON")
     }
 
     static func supports(type: String) -> Bool {
-        type == "none" || type == DocumentValue.typeName || lengthCommands[type] != nil
+        type == "none" || wholeTypes.contains(type) || lengthCommands[type] != nil
     }
 
     /// Passes the readings to `take` in the order of the keys, a pipeline at a time.
@@ -69,7 +73,7 @@ struct SourceReader {
         for group in budget.groups(of: sized, size: { $0.0.count + $0.1 }) {
             try connection.select(database)
             if let (key, size) = group.first, size > budget.wholeSizeMax,
-                try !isDocumentWithRoom(key, size: size)
+                try !isWholeWithRoom(key, size: size)
             {
                 try await take([readInParts(key, size: size, withOffset: withOffsets)])
             } else {
@@ -78,9 +82,9 @@ struct SourceReader {
         }
     }
 
-    /// A document has to be read whole. Its payload is usually much smaller than `size`.
-    private func isDocumentWithRoom(_ key: [UInt8], size: Int) throws -> Bool {
-        try types(of: [key]) == [DocumentValue.typeName]
+    /// The payload of such a type is usually much smaller than `size`.
+    private func isWholeWithRoom(_ key: [UInt8], size: Int) throws -> Bool {
+        try Self.wholeTypes.contains(types(of: [key])[0])
             && size <= connection.info("memory").freeBytes ?? .max
     }
 
@@ -198,7 +202,7 @@ struct SourceReader {
 
     private func readParts(_ key: [UInt8], size: Int) async throws -> Contents {
         let (type, partSize) = (try types(of: [key])[0], try connection.budget().pipelineSizeMax)
-        guard type != DocumentValue.typeName else { return .noRoom }
+        guard !Self.wholeTypes.contains(type) else { return .noRoom }
         guard let command = Self.lengthCommands[type] else {
             return type == "none" ? .absent : .unsupported("module type \(type)")
         }
@@ -208,7 +212,21 @@ struct SourceReader {
             key: Key(key), partSize: partSize, partCountMax: min(1000, partSize / meanSize),
             repeatsElements: true, call: { try call($0) }
         ).readValue(ofType: type)
+        if hasMemberTTLs, try await hasExpiringMembers(value, key: key) {
+            return .unsupported(RDBContents.expiringSetName)
+        }
         return value.last == nil ? .absent : .value(value)
+    }
+
+    private func hasExpiringMembers(_ value: SpooledValue, key: [UInt8]) async throws -> Bool {
+        guard case .set = value.last else { return false }
+        var expires = false
+        try await value.forEachPart { part, _ in
+            guard !expires, case .set(let members) = part else { return }
+            let head: [any StoredValue] = ["SPEXPIRETIME", key, "MEMBERS", members.count]
+            expires = try call(head + members).list.contains { try $0.number >= 0 }
+        }
+        return expires
     }
 
     private func call(_ words: [any StoredValue]) throws -> Response {
