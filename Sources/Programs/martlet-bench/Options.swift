@@ -68,7 +68,7 @@ struct Options: Sendable {
 
     /// Reads the command line, without the program's name.
     init(_ arguments: [String]) throws(Failure) {
-        var names: [String] = []
+        var (names, given) = ([String](), [String]())
         var index = 0
         while index < arguments.count {
             let argument = arguments[index]
@@ -83,6 +83,7 @@ struct Options: Sendable {
             guard let option = Option.all.first(where: { $0.matches(name) }) else {
                 throw .usage("unknown option '\(name)'")
             }
+            given.append(option.name)
             if option.placeholder == nil {
                 guard parts.count == 1 else { throw .usage("'\(name)' takes no value") }
                 try option.apply(&self, "")
@@ -94,7 +95,31 @@ struct Options: Sendable {
                 index += 1
             }
         }
-        if !wantsHelp, !wantsVersion { try conclude(names) }
+        guard !wantsHelp, !wantsVersion else { return }
+        try conclude(names)
+        for name in given {
+            if let reason = reasonForNoEffect(of: name) { throw .usage("'\(name)' \(reason)") }
+        }
+    }
+
+    /// Nil if the option does what it says in this run.
+    private func reasonForNoEffect(of name: String) -> String? {
+        let isLoad = workload.name == Workload.load.name
+        return switch name {
+        case "--duration" where isLoad, "--operations" where isLoad, "--warm-up" where isLoad,
+            "--rate" where isLoad, "--distribution" where isLoad:
+            "does not apply to the workload 'load', which writes each key once"
+        case "--duration" where operations != nil: "excludes '--operations'"
+        case "--route" where !isCluster: "requires '--cluster'"
+        case "--arrivals" where rate == nil: "requires '--rate'"
+        case "--seconds" where !wantsJSON: "requires '--json'"
+        case "--keys-per-command" where !workload.takesSeveralKeys: "requires 'mget' or 'mset'"
+        case "--resp" where usesLibrary && respVersion != 3: "is always 3 with '--library'"
+        case "--resp" where wire == .etcd, "--user" where wire == .etcd,
+            "--password-file" where wire == .etcd:
+            "is for the Redis protocol"
+        default: nil
+        }
     }
 
     /// Checks what concerns several options.

@@ -34,13 +34,14 @@ struct Options {
                 continue
             }
             switch name {
+            case "--json" where argument != name, "--watch" where argument != name,
+                "--yes" where argument != name:
+                throw .usage("'\(name)' takes no value")
             case "--json": wantsJSON = true
             case "--help", "-h": wantsHelp = true
             case "--version": wantsVersion = true
             case "--watch": wantsWatch = true
-            case "--yes":
-                guard argument == name else { throw .usage("'--yes' takes no value") }
-                isConfirmed = true
+            case "--yes": isConfirmed = true
             case "--admin":
                 let text = try Self.value(of: argument, arguments, &index)
                 guard let address = SocketAddress(text), address.port > 0, !address.host.isEmpty

@@ -14,6 +14,19 @@ import Testing
         }
     }
 
+    @Test(arguments: [
+        "--rate 5 load", "--duration 1 load", "--operations 5 load", "--warm-up 1 load",
+        "--distribution uniform load", "--duration 1 --operations 5 get", "--route any get",
+        "--arrivals even get", "--seconds get", "--keys-per-command 2 get",
+        "--resp 2 --library get",
+        "--user u --protocol etcd get", "--password-file f --protocol etcd get",
+    ])
+    func `an option that would have no effect is refused`(line: String) {
+        let words = line.split(separator: " ").map(String.init)
+        let failure = #expect(throws: Failure.self) { try Options(words) }
+        #expect("\(failure as Any)".contains(words[0]))
+    }
+
     @Test func `the defaults are the benchmark of the design`() throws {
         let options = try Options(["set"])
         #expect(options.servers.map(\.description) == ["127.0.0.1:7379"])

@@ -49,7 +49,7 @@ import Testing
 
     @Test func `every second is told by itself when that is wanted`() throws {
         let server = try FakeServer(FakeKeys().answer)
-        let report = try run([server], "--duration", "2.5", "--seconds", "set")
+        let report = try run([server], "--duration", "2.5", "--json", "--seconds", "set")
         #expect(report.intervals.count == 2)
         for (index, interval) in report.intervals.enumerated() {
             #expect(Int(interval.endSeconds) == index + 1)

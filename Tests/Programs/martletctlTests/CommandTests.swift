@@ -287,6 +287,15 @@ import Testing
         #expect(Program.run(["repair", "now"] + words, password: nil).status == .usage)
     }
 
+    @Test(arguments: [
+        "status --json=no", "status --watch=false", "backup --stop --name x",
+        "autoscale --once --weigh --command x",
+    ])
+    func `an option that would not be honored is refused`(line: String) {
+        let words = line.split(separator: " ").map(String.init)
+        #expect(Program.run(words, password: nil).status == .usage)
+    }
+
     @Test func `each partition is told, the one that was not compared for longest first`() {
         let report = """
             {"node":1,"peers":[{"number":2}],"partitions":[\

@@ -55,8 +55,9 @@ class Drive:
     """A run of martlet-bench in the background, whose seconds can be waited for."""
 
     def __init__(self, programs, addresses, workload, seconds, *options):
-        arguments = [programs.bench, "--json", "--seconds", "--duration", seconds,
-                     "--value-size", VALUE_SIZE]
+        arguments = [programs.bench, "--json", "--seconds", "--value-size", VALUE_SIZE]
+        if workload != "load" and "--operations" not in options:
+            arguments += ["--duration", seconds]
         for host, port in addresses:
             arguments += ["--server", f"{host}:{port}"]
         self.workload = workload

@@ -23,7 +23,8 @@ KEYS, KEYS_QUICK = 1_000_000, 200_000
 # Of all keys, the part that anti-entropy has to bring.
 REPAIRED_PART = 0.1
 # The clients have keys of their own, since reads would repair the missed ones.
-CLIENTS = ["--keys", 20_000, "--key-prefix", "client:", "--distribution", "uniform"]
+CLIENT_KEYS = ["--keys", 20_000, "--key-prefix", "client:"]
+CLIENTS = [*CLIENT_KEYS, "--distribution", "uniform"]
 LOAD_PART = 1 / 3
 # The nodes learn their usual latency in this time.
 LEAD_SECONDS = 6
@@ -101,7 +102,7 @@ class Cluster:
         self.entries = self.system.addresses[:2]
         self.rate = 0
         self.before_join = Sample(0)
-        failing.Drive(programs, self.entries, "load", 60, *CLIENTS).finish()
+        failing.Drive(programs, self.entries, "load", 60, *CLIENT_KEYS).finish()
 
     def maximum_rate(self) -> int:
         figures = failing.Drive(self.programs, self.entries, WORKLOAD, 3, *CLIENTS).finish()

@@ -115,9 +115,10 @@ def peer_bytes(martlet):
 
 def write(programs, addresses, workload, keys, seed):
     """Writes each key once. A few may fail on a machine that others use too: they do not matter."""
+    once = [] if workload == "load" else ["--operations", keys, "--distribution", "sequential"]
     figures = Drive(
-        programs, addresses, workload, EQUAL_SECONDS_MAX, "--operations", keys, "--keys", keys,
-        "--distribution", "sequential", "--pipeline", 4, "--seed", seed).finish()
+        programs, addresses, workload, EQUAL_SECONDS_MAX, *once, "--keys", keys,
+        "--pipeline", 4, "--seed", seed).finish()
     if figures["failed"] > keys / 100:
         raise StartError(f"Martlet: writing failed: {figures['errors']}")
 

@@ -86,6 +86,9 @@ struct AutoscaleWords {
         guard !scales || plan.isDry || !plan.program.isEmpty else {
             throw .usage("'--command PROGRAM' is needed to start nodes")
         }
+        guard scales || plan.program.isEmpty else {
+            throw .usage("'--command' needs a threshold: '--weigh' alone starts no nodes")
+        }
         plan.rules.nodes = nodes ?? plan.rules.nodes
     }
 

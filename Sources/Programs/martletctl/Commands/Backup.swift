@@ -105,7 +105,7 @@ struct BackupWords {
             }
         }
         guard tasks < 2, task == .make || (keep != nil) == (task == .prune),
-            name == nil || task != .list && task != .prune, cluster == nil || task == .check,
+            name == nil || task == .make || task == .check, cluster == nil || task == .check,
             directory.isEmpty == (task == .stop)
         else { throw .usage("usage: martletctl \(invocation.command.synopsis)") }
         if !directory.isEmpty { try Self.check(location: directory) }
