@@ -2,44 +2,7 @@ internal import MartletClient
 internal import MartletObjects
 internal import MartletPlatform
 
-/// A collection that was read with several commands.
-struct LargeKey {
-    let name: [UInt8]
-    /// It has no parts if the key is left out.
-    var value = SpooledValue()
-    var deadlineMs: UInt64?
-    /// Whether it was written to between the first command and the last.
-    var hasChanged = false
-}
-
-extension Martlet {
-    /// Nil if the key has no parts, or no longer exists.
-    ///
-    /// - Parameter takesString: whether a string is read too, without its siblings.
-    func readCollection(_ key: Key, takesString: Bool = false) async throws -> LargeKey? {
-        try await insist {
-            var found: LargeKey?
-            var isComplete = false
-            do {
-                try await watch(key, attemptsMax: 1) { watching, _ in
-                    (found, isComplete) = try await CollectionReader(client: watching, key: key)
-                        .readKey(takesString: takesString)
-                }
-            } catch let error as ClientError where error.code == .conflict {
-                found?.hasChanged = true
-                // Pushes and pops shift the indexes, so ranges may have missed any element.
-                if case .list = found?.value.last { found?.value = SpooledValue() }
-                return found
-            }
-            guard isComplete else {
-                throw Failure.failed("the parts of '\(key)' do not add up to its length")
-            }
-            return found
-        }
-    }
-}
-
-/// Reads one collection of a cluster or of a Redis in parts, with scans and ranges.
+/// Reads one collection in parts, with scans and ranges. These do not show one version of it.
 struct CollectionReader {
     let key: Key
     var partSize = 1 << 20
@@ -68,16 +31,6 @@ struct CollectionReader {
         default: break
         }
         return value
-    }
-
-    fileprivate func readKey(takesString: Bool) async throws -> (LargeKey?, isComplete: Bool) {
-        let type = try await call(["TYPE", key]).text
-        let value = try await readValue(ofType: type == "string" && !takesString ? nil : type)
-        guard let last = value.last else { return (nil, true) }
-        let expiryMs = try await call(["PEXPIRETIME", key]).number
-        guard expiryMs != -2 else { return (nil, true) }
-        let found = LargeKey(name: key.bytes, value: value, deadlineMs: UInt64(exactly: expiryMs))
-        return (found, try await call([last.lengthCommand, key]).number == value.length)
     }
 
     /// Sends `request` until `take` returns false, with counts that make replies of `partSize`.

@@ -19,9 +19,11 @@ struct DatabaseReader: Sendable {
     }
 
     let client: Martlet
-    let database: Int
+    let configuration: Martlet.Configuration
     let pattern: String
     let wholeSizeMax: Int
+
+    var database: Int { configuration.database }
 
     func hasKeys() async throws -> Bool {
         var cursor = Self.firstCursor
@@ -41,6 +43,7 @@ struct DatabaseReader: Sendable {
         from start: [UInt8], _ take: ([DumpedKey], [UInt8]?) throws -> Void,
         takeLarge: (LargeKey) async throws -> Void
     ) async throws {
+        let snapshots = SnapshotReader(client, configuration)
         var ahead: [(read: Task<Page, any Error>, next: [UInt8])] = []
         defer { for page in ahead { page.read.cancel() } }
         var (cursor, failure): ([UInt8]?, (any Error)?) = (start, nil)
@@ -65,7 +68,8 @@ struct DatabaseReader: Sendable {
             }
             for name in page.large {
                 do {
-                    try await readLarge(name, take: { try take($0, nil) }, takeLarge: takeLarge)
+                    try await readLarge(
+                        name, snapshots, take: { try take($0, nil) }, takeLarge: takeLarge)
                 } catch let error as ClientError {
                     throw Failure.failed("'\(name)' cannot be read: \(error)")
                 }
@@ -85,22 +89,25 @@ struct DatabaseReader: Sendable {
             try await readNextGroup(of: &page)
             try await take(page.keys)
         }
-        for name in page.large { try await readLarge(name, take: take, takeLarge: takeLarge) }
+        let snapshots = SnapshotReader(client, configuration)
+        for name in page.large {
+            try await readLarge(name, snapshots, take: take, takeLarge: takeLarge)
+        }
     }
 
-    /// A string is read in parts only if it does not fit a reply, and then has no siblings.
+    /// A plain string goes to `takeLarge` only if its siblings together do not fit a reply.
     private func readLarge(
-        _ name: Key, take: ([DumpedKey]) async throws -> Void,
+        _ name: Key, _ snapshots: SnapshotReader, take: ([DumpedKey]) async throws -> Void,
         takeLarge: (LargeKey) async throws -> Void
     ) async throws {
-        if let key = try await client.readCollection(name) { return try await takeLarge(key) }
+        guard let key = try await snapshots.read(name) else { return }
+        guard key.isPlain else { return try await takeLarge(key) }
         let whole: DumpedKey?
         do {
             whole = try await readWhole(name)
-        } catch let error as ClientError where error.code == .invalid {
-            guard let key = try await client.readCollection(name, takesString: true) else {
-                throw error
-            }
+        } catch let error as ClientError
+            where error.code == .invalid && key.value.last?.isString == true
+        {
             return try await takeLarge(key)
         }
         if let whole { try await take([whole]) }

@@ -12,14 +12,14 @@ final class Databases {
     let isFollowing: Bool
     /// 1 until the cluster's upgrade is finalized.
     let count: Int
-    private let configuration: Martlet.Configuration
+    private let base: Martlet.Configuration
     private var others: [Int: Martlet] = [:]
 
     /// The feature level that brought databases.
     private static let level = 3
 
     init(_ configuration: Martlet.Configuration) async throws {
-        self.configuration = configuration
+        base = configuration
         client = try Martlet(configuration)
         let info = try await client.infoFields()
         guard let id = info["cluster_id"] else {
@@ -36,10 +36,20 @@ final class Databases {
                 "the cluster has no database \(database) until its upgrade is finalized")
         }
         if let known = others[database] { return known }
-        var configuration = configuration
-        configuration.database = database
-        let made = try Martlet(configuration)
+        let made = try Martlet(configuration(of: database))
         others[database] = made
         return made
+    }
+
+    func reader(of database: Int, pattern: String, wholeSizeMax: Int) throws -> DatabaseReader {
+        DatabaseReader(
+            client: try client(of: database), configuration: configuration(of: database),
+            pattern: pattern, wholeSizeMax: wholeSizeMax)
+    }
+
+    private func configuration(of database: Int) -> Martlet.Configuration {
+        var configuration = base
+        configuration.database = database
+        return configuration
     }
 }

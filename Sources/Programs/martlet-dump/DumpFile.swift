@@ -12,10 +12,11 @@ internal import MartletRDB
 //         limited to it (1), id of the cluster, pattern, cursor, then keys up to its end
 //     key: name, its record as `DEXPORT` answers it (Object+Coding, with versions of its own)
 //     or a part of a collection, alone in its page: name, an empty record, index and number of
-//         parts, expiry time or 0 (varints), whether the key changed (1), a `DUMP` payload
+//         parts, expiry time or 0 (varints), what it lacks (1: `Gap`), a `DUMP` payload
 //
-// A key that was left out has one part with an empty payload. A resumed export may abandon a key's
-// parts, and repeat them from the first. Releases that know no parts reject the empty record.
+// A list that a release before 0.6.0 left out has one part with an empty payload. A resumed export
+// may abandon a key's parts, and repeat them from the first. Releases that know no parts reject the
+// empty record.
 //
 // Version 2 is written for dumps of database 0 alone, so that earlier releases can read them.
 //
@@ -24,10 +25,18 @@ internal import MartletRDB
 // Texts and values stand behind their sizes (varint).
 
 struct DumpedKey {
+    /// What a key in parts lacks.
+    enum Gap: UInt8 {
+        case nothing = 0
+        /// Releases before 0.6.0 read the parts from different versions of the key.
+        case concurrentWrites = 1
+        case siblings = 2
+    }
+
     struct Part {
         let index: Int
         let count: Int
-        let hasChanged: Bool
+        let gap: Gap
 
         var isLast: Bool { index == count - 1 }
     }
@@ -98,7 +107,7 @@ extension DumpPage {
             bytes.appendVarint(UInt64(part.index))
             bytes.appendVarint(UInt64(part.count))
             bytes.appendVarint(key.deadlineMs)
-            bytes.append(part.hasChanged ? 1 : 0)
+            bytes.append(part.gap.rawValue)
             bytes.appendSized(key.collection.map(DumpPayload.encode) ?? [])
         }
         return bytes
@@ -124,9 +133,11 @@ extension DumpPage {
             }
             let (index, count) = (try reader.readVarint(), try reader.readVarint())
             let deadlineMs = try reader.readVarint()
+            guard let gap = DumpedKey.Gap(rawValue: try reader.readByte()) else {
+                throw DecodingError.invalid("part")
+            }
             let part = DumpedKey.Part(
-                index: Int(clamping: index), count: Int(clamping: count),
-                hasChanged: try reader.readByte() == 1)
+                index: Int(clamping: index), count: Int(clamping: count), gap: gap)
             let payload = try reader.readSized(max: body.count)
             let elements = payload.isEmpty ? nil : try DumpPayload.decode(payload, sizeMax: .max)
             guard keys.isEmpty, reader.isAtEnd else { throw DecodingError.invalid("part") }

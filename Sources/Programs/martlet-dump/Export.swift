@@ -51,10 +51,10 @@ struct Export {
     private func append(
         _ key: LargeKey, like model: DumpPage, to file: inout DumpFile, _ progress: inout Progress
     ) async throws {
-        func append(_ elements: Value?, at index: Int) throws {
+        try await key.value.forEachPart { elements, index in
             let part = DumpedKey.Part(
-                index: index, count: max(key.value.outline.partCount, 1), hasChanged: key.hasChanged
-            )
+                index: index, count: key.value.outline.partCount,
+                gap: key.isPlain ? .siblings : .nothing)
             var page = model
             page.keys = [
                 DumpedKey(
@@ -63,8 +63,23 @@ struct Export {
             try file.append(page)
             progress.note(page)
         }
-        guard key.value.last != nil else { return try append(nil, at: 0) }
-        try await key.value.forEachPart { try append($0, at: $1) }
+    }
+
+    /// Names what the cluster has besides keys, if the user may list it and wants all keys.
+    func noteDefinitions(_ progress: inout Progress) async {
+        guard options.pattern == "*", options.database == nil else { return }
+        let libraries = try? await databases.client.command("FUNCTION", "LIST", isRead: true)
+        let indexes = try? await databases.client.command("FT._LIST", isRead: true)
+        let names = [
+            "function library": libraries?.items?.compactMap { $0["library_name"]?.text },
+            "index definition": indexes?.items?.compactMap(\.text),
+        ]
+        for (kind, names) in names {
+            for name in names ?? [] {
+                progress.omissions.note(
+                    "\(kind), which is not a key", name: name.storedBytes, isIntended: true)
+            }
+        }
     }
 
     /// Reads the pages that an interrupted run has written, and leaves the last one in `page`.
@@ -92,9 +107,8 @@ struct Export {
     }
 
     private func reader(of database: Int) throws -> DatabaseReader {
-        DatabaseReader(
-            client: try databases.client(of: database), database: database,
-            pattern: options.pattern, wholeSizeMax: options.wholeSizeMax)
+        try databases.reader(
+            of: database, pattern: options.pattern, wholeSizeMax: options.wholeSizeMax)
     }
 
     /// For the chosen database, or else for database 0 and all others that have keys. Ascending.

@@ -116,12 +116,12 @@ struct Import {
             throw Failure.failed("the dump lacks a part of '\(Key(key.name))'")
         }
         guard let elements = key.collection else {
-            return progress.omissions.noteChange(of: key.name, isLeftOut: true)
+            return progress.omissions.note(.concurrentWrites, of: key.name, isLeftOut: true)
         }
         try parts.append(elements)
         guard part.isLast else { return }
         try await write(parts, as: key, to: client, limits, &progress)
-        if part.hasChanged { progress.omissions.noteChange(of: key.name, isLeftOut: false) }
+        progress.omissions.note(part.gap, of: key.name)
         progress.note(newContexts: 1)
         progress.note(.key(valueSize: parts.size))
         parts = SpooledValue()

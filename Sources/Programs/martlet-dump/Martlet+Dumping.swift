@@ -21,6 +21,18 @@ extension Martlet {
         }
     }
 
+    /// The members' client addresses; none if the user may not ask.
+    func members() async -> [String] {
+        let rows = (try? await command("CLUSTER", "SLOTS", isRead: true))?.items ?? []
+        let addresses = rows.flatMap { $0.items?.dropFirst(2) ?? [] }.compactMap { node in
+            guard let host = try? node.item(0).text, let port = try? node.item(1).number else {
+                return String?.none
+            }
+            return SocketAddress(host: host, port: UInt16(clamping: port)).description
+        }
+        return Set(addresses).sorted()
+    }
+
     func sizeSetting(_ name: String, else fallback: Int? = nil) async throws -> Int {
         let setting = try await command("CONFIG", "GET", name, isRead: true)
         let value = setting[name] ?? setting.items?.last

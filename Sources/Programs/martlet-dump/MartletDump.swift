@@ -44,11 +44,12 @@ typealias Failure = CommandLineTool.Failure
         case .export:
             let work = try await Export(
                 databases: Databases(configuration(options)), options: options)
-            if let version = options.rdbVersion {
-                try await work.writeRDB(version, &progress)
+            if options.writesRDB {
+                try await work.writeRDB(&progress)
             } else {
                 try await work.run(&progress)
             }
+            await work.noteDefinitions(&progress)
         case .import:
             var work = Import(configuration: try configuration(options), options: options)
             try await work.run(&progress)
@@ -97,7 +98,7 @@ extension DumpedKey {
             "part": part.map {
                 [
                     "index": .integer($0.index), "count": .integer($0.count),
-                    "changed": .bool($0.hasChanged),
+                    "changed": .bool($0.gap == .concurrentWrites),
                 ]
             } ?? .null,
         ]

@@ -28,13 +28,15 @@ struct Omissions {
         groups[reason] = group
     }
 
-    /// For a collection that was written to while it was exported in parts.
-    mutating func noteChange(of key: [UInt8], isLeftOut: Bool) {
-        let reason =
-            isLeftOut
-            ? "large list that changed during its export"
-            : "some writes to a large collection during its export"
-        note(reason, name: key)
+    mutating func note(_ gap: DumpedKey.Gap, of key: [UInt8], isLeftOut: Bool = false) {
+        switch gap {
+        case .nothing: break
+        case .siblings: note("siblings other than the one that GET returns", name: key)
+        case .concurrentWrites where isLeftOut:
+            note("large list that changed during its export", name: key)
+        case .concurrentWrites:
+            note("some writes to a large collection during its export", name: key)
+        }
     }
 
     private var sorted: [(key: String, value: Group)] { groups.sorted { $0.key < $1.key } }

@@ -18,7 +18,7 @@ struct Options {
                martlet-dump cutover --spool DIR [OPTION]... [URL]
 
         'export' writes the keys of a running cluster to FILE, each with its siblings, causal
-        context and expiry. It is not a snapshot: each key is saved as it was when it was read.
+        context and expiry. Each key is saved whole, as of one moment, which differs between keys.
         'import' writes them to a cluster of any size, replacing keys of the same name. 'list'
         verifies a dump and prints one line of JSON per key, with bytes percent-encoded. Use - as
         FILE for standard output or input.
@@ -32,8 +32,7 @@ struct Options {
         names, and is always replayed from its start.
 
         A large collection is moved in parts, through a temporary file in TMPDIR (default
-        /var/tmp), and 'list' prints a line per part. If it is written to during its export, it is
-        named and the exit status is 3: a list is left out, and other types may lack those writes.
+        /var/tmp), and 'list' prints a line per part. All parts are from one snapshot of the key.
 
         'import-users' reads an ACL file of Redis or Valkey, and replaces the users that it names.
         If a line is invalid, it names all such lines and changes nothing.
@@ -47,10 +46,11 @@ struct Options {
           --user NAME       the ACL user (default: MARTLET_USER, or else the default user)
           --match PATTERN   export only these keys, as for SCAN
           --format FORMAT   export as 'martlet' (the default) or as 'rdb', which Redis loads
-          --rdb-version N   9 (the default: Redis 5 and later, without hash field expiries),
-                            12 (Redis 7.4 and later) or 80 (Valkey 9)
-          --listpacks FORM  'new' for an RDB file that Redis 8.8 or Valkey 9.1 will load, or 'old'
-                            (the default). Without it, the streams that depend on it are named
+          --rdb-version N   9 (Redis 5 and later), 10 (Redis 7 and Valkey), 12 (Redis 7.4),
+                            14 (Redis 8.8) or 80 (Valkey 9). What it cannot hold is named
+                            (default: the oldest of 9, 10 and 12 that holds all keys)
+          --listpacks FORM  'new' for an RDB file that Valkey 9.1 will load, or 'old' (the
+                            default). Without it, the streams that depend on it are named
           --whole-max BYTES export a collection in parts if its MEMORY USAGE is larger
                             (default 33554432)
           --database N      export or import only this database (default: all)
@@ -77,7 +77,8 @@ struct Options {
     private(set) var nodes: [String] = []
     private(set) var user: String?
     private(set) var pattern = "*"
-    /// Nil unless the export is to be an RDB file.
+    private(set) var writesRDB = false
+    /// Nil for the oldest one that holds all keys.
     private(set) var rdbVersion: RDBVersion?
     private(set) var listpacks: ListpackFormat?
     /// The only database to export or import; nil for all.
@@ -108,7 +109,7 @@ struct Options {
 
     init(_ arguments: [String]) throws(Failure) {
         var words: [String] = []
-        var formatOptions: [String: String] = [:]
+        var values: [String: String] = [:]
         var rest = arguments[...]
         while let word = rest.popFirst() {
             switch word {
@@ -117,12 +118,15 @@ struct Options {
             case "--user":
                 guard let name = rest.popFirst() else { throw .usage("'--user' needs a value") }
                 user = name
-            case "--node", "--match":
+            case "--node":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
-                if word == "--node" { nodes.append(value) } else { pattern = value }
-            case "--format", "--rdb-version", "--listpacks", "--database", "--into", "--whole-max":
+                nodes.append(value)
+            case "--match", "--format", "--rdb-version", "--listpacks", "--database", "--into",
+                "--whole-max":
                 guard let value = rest.popFirst() else { throw .usage("'\(word)' needs a value") }
-                formatOptions[word] = value
+                guard values.updateValue(value, forKey: word) ?? value == value else {
+                    throw .usage("'\(word)' can have only one value")
+                }
             case _ where word.hasPrefix("--"):
                 if try mirror.take(word, &rest) { continue }
                 guard let option = ToolTLSOptions.named(word) else {
@@ -146,6 +150,10 @@ struct Options {
         try tls.complete(from: ProgramEnvironment.all)
         if nodes.isEmpty { nodes = ["127.0.0.1:7379"] }
         if resumes, isStream { throw .usage("'--resume' needs a file") }
+        if resumes, action != .export, action != .import {
+            throw .usage("'--resume' requires 'export' or 'import'")
+        }
+        pattern = values["--match"] ?? "*"
         if pattern != "*", action != .export, action != .mirror {
             throw .usage("'--match' requires 'export' or 'mirror'")
         }
@@ -154,10 +162,10 @@ struct Options {
                 "'--state', '--once' and the '--target-' options require 'mirror', and so do "
                     + "'--exclude' and '--force'")
         }
-        try parseDatabases(formatOptions)
-        try parseFormat(formatOptions)
+        try parseDatabases(values)
+        try parseFormat(values)
         if action == .export, !resumes, !isStream, FileSystem.exists(path) {
-            let resuming = rdbVersion == nil ? "continue it with --resume, or " : ""
+            let resuming = writesRDB ? "" : "continue it with --resume, or "
             throw .failed("\(path) exists: \(resuming)name another file")
         }
     }
@@ -165,6 +173,7 @@ struct Options {
     private mutating func parseDatabases(_ values: [String: String]) throws(Failure) {
         if let text = values["--database"] {
             guard action != .list else { throw .usage("'list' shows all databases") }
+            guard action != .importUsers else { throw .usage("users belong to no database") }
             guard let number = UInt32(text) else { throw .usage("'--database' needs a number") }
             database = Int(number)
         }
@@ -204,11 +213,20 @@ struct Options {
                 throw .usage("'--rdb-version' requires '--format rdb'")
             }
         case "rdb":
-            let number = values["--rdb-version"] ?? "\(RDBVersion.redis5.number)"
-            rdbVersion = [.redis5, .redis74, .valkey9].first { "\($0.number)" == number }
-            guard rdbVersion != nil else { throw .usage("'--rdb-version' must be 9, 12 or 80") }
+            writesRDB = true
+            try parseVersion(values["--rdb-version"])
             guard !resumes else { throw .usage("an export with '--format rdb' cannot be resumed") }
         default: throw .usage("'--format' must be 'martlet' or 'rdb'")
         }
+    }
+
+    private mutating func parseVersion(_ number: String?) throws(Failure) {
+        guard let number else { return }
+        let known: [RDBVersion] = [.redis5, .redis7, .redis74, .redis88, .valkey9]
+        rdbVersion = known.first { "\($0.number)" == number }
+        guard rdbVersion != nil else { throw .usage("'--rdb-version' must be 9, 10, 12, 14 or 80") }
+        guard rdbVersion == .redis88 else { return }
+        guard listpacks != .old else { throw .usage("RDB version 14 has only '--listpacks new'") }
+        listpacks = .new
     }
 }

@@ -10,6 +10,8 @@ struct Progress {
     var expiredKeys = 0
     /// How much of the input has been read; nil if its size is not known.
     var percent: Int?
+    /// Of an export as an RDB file.
+    var rdbVersion: Int?
     private var keys = 0
     private var bytes = 0
     private var commands = 0
@@ -24,6 +26,7 @@ struct Progress {
         if let newContexts, newContexts > 0 {
             parts.append("\(newContexts) with new contexts (see --help)")
         }
+        if let rdbVersion { parts.append("RDB version \(rdbVersion)") }
         return parts.joined(separator: ", ")
     }
 
@@ -38,6 +41,7 @@ struct Progress {
             "new_contexts": newContexts.map(JSON.integer) ?? .null,
             "commands": .integer(commands), "expired_keys": .integer(expiredKeys),
             "partial": .bool(omissions.isPartial), "skipped": omissions.json,
+            "rdb_version": rdbVersion.map(JSON.integer) ?? .null,
         ]
     }
 
@@ -49,7 +53,7 @@ struct Progress {
             if let part = key.part {
                 guard part.isLast else { continue }
                 let isLeftOut = key.collection == nil
-                if part.hasChanged { omissions.noteChange(of: key.name, isLeftOut: isLeftOut) }
+                omissions.note(part.gap, of: key.name, isLeftOut: isLeftOut)
                 if isLeftOut { continue }
             }
             keys += 1

@@ -24,11 +24,7 @@ final class SpooledValue {
 
     func append(_ part: Value) throws {
         if let last {
-            if file == nil {
-                let directory = ProgramEnvironment.all["TMPDIR"] ?? "/var/tmp"
-                let path = "\(directory)/martlet-dump-\(UInt64.random(in: 0 ... .max))"
-                file = try SequentialFile(path, for: .temporary)
-            }
+            if file == nil { file = try .temporary() }
             let payload = DumpPayload.encode(last)
             var head: [UInt8] = []
             head.appendBigEndian(UInt64(payload.count))
@@ -48,5 +44,14 @@ final class SpooledValue {
             }
         }
         if let last { try await body(last, outline.partCount - 1) }
+    }
+}
+
+extension SequentialFile {
+    /// A file without a name, in `TMPDIR`.
+    static func temporary() throws -> SequentialFile {
+        let directory = ProgramEnvironment.all["TMPDIR"] ?? "/var/tmp"
+        let path = "\(directory)/martlet-dump-\(UInt64.random(in: 0 ... .max))"
+        return try SequentialFile(path, for: .temporary)
     }
 }

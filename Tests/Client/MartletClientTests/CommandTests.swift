@@ -43,7 +43,7 @@ import Testing
                     "dcall", "ringwatch", "consistency", "wait", "waitaof", "client|pipeline-order",
                 ].contains(spec.name)
                 // Records are for martlet-dump, and mean nothing to a program.
-                || ["dexport", "dimport", "dapply"].contains(spec.name)
+                || ["ddump", "dexport", "dimport", "dapply"].contains(spec.name)
                 || spec.name.hasPrefix("dfollow|")
                 // Redis' own debugging aids, and what its MIGRATE sends in cluster mode.
                 || ["pfdebug", "pfselftest", "restore-asking"].contains(spec.name)

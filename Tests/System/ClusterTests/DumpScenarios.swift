@@ -13,6 +13,15 @@ extension ClusterScenarios.DumpScenarios {
         try Run(Server.program + "-dump", words + ["--node", node.place.client.text])
     }
 
+    @Test(arguments: [
+        "export --match a* --match b* -", "export --database 1 --database 2 -", "list --resume f",
+        "import-users --database 1 f", "cutover --spool s --undo --no-fence",
+    ])
+    func `an option that would not be honored is refused`(line: String) throws {
+        let words = line.split(separator: " ").map(String.init)
+        #expect(try Run(Server.program + "-dump", words).ending == .exited(2))
+    }
+
     /// All that clients can tell of a key, but for its context.
     private func state(_ key: String, _ node: Server) throws -> [Reply] {
         guard case .array(let parts) = try node.call("DGET", key) else { return [] }

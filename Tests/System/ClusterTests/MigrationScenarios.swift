@@ -131,14 +131,30 @@ extension ClusterScenarios.MigrationScenarios {
         }
         #expect(try node.call("XACK", "stream", "g", "1", "2", "3") == .integer(2))
         try redis.run("MIGRATE 127.0.0.1 \(node.place.client.port) list 0 5000 REPLACE")
+    }
 
-        let rotate = "redis-cli -p \(node.place.client.port) -r -1 rpoplpush list list >/dev/null"
-        let busy = "\(rotate) & dump export --whole-max 0 - >busy; s=$?; kill $!; exit $s"
-        try wait(for: "an export to meet a write", within: .seconds(30)) {
-            try shell(busy, in: folder, node).ending == .exited(3)
-        }
-        let run = try shell("dump import busy", in: folder, node)
-        #expect(run.ending == .exited(3) && run.output.contains("during its export: 'list'"))
+    @Test(arguments: ["martlet", "rdb"])
+    func `a queue that is written to during its export is saved whole, as of one moment`(
+        format: String
+    )
+        throws
+    {
+        let (node, target) = (try Server.alone(), try Server.alone())
+        let jobs = (0..<300).map { "\($0) " + String(repeating: "j", count: 8_000) }
+        _ = try node.connect().call(["RPUSH", "queue"] + jobs)
+        let rotate = "redis-cli -p \(node.place.client.port) -r -1 lmove queue queue left right"
+        let export = try shell(
+            """
+            \(rotate) >moved & while [ ! -s moved ]; do sleep 0.01; done
+            dump export --whole-max 0 --format \(format) busy; s=$?; kill $!; exit $s
+            """, in: node.folder, node)
+        #expect(export.isSuccess, "\(export.output)\(export.errors)")
+        #expect(try shell("dump import busy", in: node.folder, target).isSuccess)
+        let first = try target.call("LINDEX", "queue", "0").text
+        let start = try #require(jobs.firstIndex { $0 == first })
+        let expected = (jobs[start...] + jobs[..<start]).map { Reply.bulk($0) }
+        let isRotation = try target.call("LRANGE", "queue", "0", "-1") == .array(expected)
+        #expect(isRotation)
     }
 
     @Test(arguments: ["yes", "no"])
@@ -181,8 +197,36 @@ extension ClusterScenarios.MigrationScenarios {
         #expect(
             try node.call("HPEXPIRETIME", "hash", "FIELDS", "2", "a", "b")
                 == .array([.integer(4_102_444_800_456), .integer(-2)]))
-        let lossy = try shell("dump export --format rdb out", in: node.folder, node)
-        #expect(lossy.ending == .exited(3) && lossy.output.contains("hash field expiries"))
+    }
+
+    @Test func `an RDB file has a version that holds its keys, unless an older one is asked for`()
+        throws
+    {
+        let (node, target) = (try Server.alone(), try Server.alone())
+        _ = try node.connect().pipeline([
+            ["XADD", "stream", "1", "a", "b"], ["XADD", "stream", "MAXLEN", "1", "2", "a", "b"],
+        ])
+        #expect(try shell("dump export --format rdb dump.rdb", in: node.folder, node).isSuccess)
+        let redis = try Redis(in: node.folder)
+        let loaded = try redis.connection.call("XINFO", "STREAM", "stream")
+        guard case .array(let fields) = loaded else { throw CocoaError(.fileReadCorruptFile) }
+        #expect(fields.drop { $0 != .bulk("entries-added") }.dropFirst().first == .integer(2))
+        try node.call("HSETEX", "hash", "PXAT", "4102444800456", "FIELDS", "1", "a", "b")
+        for line in ["dump export --format rdb file", "dump export --format rdb - | cat >file"] {
+            let run = try shell("rm -f file; \(line) && head -c 9 file", in: node.folder, node)
+            #expect(run.isSuccess && run.output.hasSuffix("REDIS0012"), "\(run.errors)")
+            try target.call("DEL", "hash")
+            #expect(try shell("dump import file", in: node.folder, target).isSuccess)
+            #expect(
+                try target.call("HPEXPIRETIME", "hash", "FIELDS", "1", "a")
+                    == .array([.integer(4_102_444_800_456)]))
+            #expect(
+                try target.call("XINFO", "STREAM", "stream")
+                    == node.call("XINFO", "STREAM", "stream"))
+        }
+        let old = try shell("dump export --format rdb --rdb-version 9 old", in: node.folder, node)
+        #expect(old.ending == .exited(3))
+        #expect(old.output.contains("hash field expiries") && old.output.contains("of a stream"))
     }
 
     @Test func `an export of several databases resumes only as it was started`() throws {

@@ -237,7 +237,7 @@ class Soak:
             # This weight gives it a replica of every partition.
             membership.join(self.programs, self.system, {**SETTINGS, "weight": 200})
         self.check_replicas()
-        # A collection that is written to during its export is reported as partial.
+        # The import is compared with the final contents.
         with self.load("export", reads=True, writes=False):
             whole_max = int((32 << 20) * min(self.scale, 1))
             self.dump("export", "--format", dump_format, "--whole-max", str(whole_max))

@@ -94,7 +94,7 @@ enum CommandShape {
             let keyCount = words.dropFirst().first.flatMap { Int(storedBytes: $0) } ?? 0
             return max(0, min(keyCount, words.count - 2))
         case "get", "getdel", "getex", "getset", "getrange", "substr", "dump", "lcs", "dget",
-            "dexport", "dcall", "dglobal", "keys", "scan":
+            "dexport", "ddump", "dcall", "dglobal", "keys", "scan":
             return 1
         case "set": return words.dropFirst(3).contains { Keyword($0) == "get" } ? 1 : 0
         default: return returningElements.contains(keyword) || scripts.contains(keyword) ? 1 : 0

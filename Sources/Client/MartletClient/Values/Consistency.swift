@@ -56,7 +56,7 @@ public struct Consistency: Sendable, Hashable {
     var writeWords: [any StoredValue] {
         Self.words([("W", w), ("PW", pw), ("DW", dw)]) + timeoutWords
     }
-    var allWords: [any StoredValue] { Self.words([("R", r), ("PR", pr)]) + writeWords }
+    package var allWords: [any StoredValue] { Self.words([("R", r), ("PR", pr)]) + writeWords }
 
     private static func words(_ quorums: [(String, Quorum?)]) -> [any StoredValue] {
         quorums.flatMap { name, quorum -> [any StoredValue] in

@@ -76,7 +76,7 @@ enum DynamoCommands {
             complexity: "Depends on the command",
             summary: "Run SCAN, KEYS, RANDOMKEY or DBSIZE over all slots, also in cluster mode",
             run: .sessionAlone),
-        ChangesRequest.spec,
+        ChangesRequest.spec, ValueListing.spec,
     ]
 
     private static let writeOptions: [Keyword] = [.w, .pw, .dw, .timeout]

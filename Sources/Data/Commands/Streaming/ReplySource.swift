@@ -38,6 +38,16 @@ struct ReplyElements: Sendable {
             return (reply(page.elements), Int(clamping: page.cursor))
         }
     }
+
+    /// One more element, and then `rest`, whose replies are arrays.
+    init(first: @escaping @Sendable () -> Reply, then rest: ReplyElements) {
+        (count, isCountExact, size) = (rest.count + 1, rest.isCountExact, rest.size)
+        read = {
+            let (reply, next) = rest.read($0, $1)
+            guard $0 == 0, case .array(let items) = reply else { return (reply, next) }
+            return (.array([first()] + items), next)
+        }
+    }
 }
 
 /// A snapshot from which a large reply is encoded in parts. It is immutable, so any thread can

@@ -41,6 +41,13 @@ public struct StreamGroupView: Sendable {
         table.item(named: prefix(nil) + id.bytes).map(pendingEntry(of:))
     }
 
+    /// Ascending by ID. `indices` is within `0..<pendingCount()`.
+    public func pending(at indices: Range<Int>) -> [PendingEntry] {
+        let start = table.ranks(withPrefix: prefix(nil)).lowerBound
+        return table.cells.map(
+            start + indices.lowerBound..<start + indices.upperBound, pendingEntry(of:))
+    }
+
     /// The first `countMax` pending entries in a range that `isWanted` accepts.
     ///
     /// - Parameter consumer: nil for the whole group.
@@ -95,14 +102,9 @@ public struct StreamGroupView: Sendable {
 
     var value: StreamValue.Group {
         // A value must equal what its `DUMP` payload decodes to.
-        var consumers = consumers().map { StreamConsumer(name: $0.name, seenMs: $0.seenMs) }
-        let pending = pending()
-        var names = Set(consumers.map(\.name))
-        for entry in pending where names.insert(entry.consumer).inserted {
-            consumers.append(StreamConsumer(name: entry.consumer, seenMs: entry.deliveredMs))
-        }
-        consumers.sort { $0.name.lexicographicallyPrecedes($1.name) }
-        return StreamValue.Group(state, consumers: consumers, pending: pending)
+        StreamValue.Group(
+            state, consumers: consumers().map { StreamConsumer(name: $0.name, seenMs: $0.seenMs) }
+        ).with(pending: pending())
     }
 
     private func prefix(_ consumer: [UInt8]?) -> [UInt8] {

@@ -15,6 +15,16 @@ public struct StreamValue: Sendable, Equatable {
             self.consumers = consumers
             self.pending = pending
         }
+
+        /// The group with these pending entries, and with those of their owners that it lacks.
+        public func with(pending: [PendingEntry]) -> Group {
+            var (consumers, names) = (consumers, Set(consumers.map(\.name)))
+            for entry in pending where names.insert(entry.consumer).inserted {
+                consumers.append(StreamConsumer(name: entry.consumer, seenMs: entry.deliveredMs))
+            }
+            consumers.sort { $0.name.lexicographicallyPrecedes($1.name) }
+            return Group(state, consumers: consumers, pending: pending)
+        }
     }
 
     public var metadata: StreamMetadata

@@ -42,6 +42,7 @@ struct ClusterReader {
 
     /// Of that database; nil if the cluster has none such.
     let client: Martlet?
+    let configuration: Martlet.Configuration
 
     func differences(from originals: [SourceSummary], toleranceMs: UInt64) async throws
         -> [Difference]
@@ -114,11 +115,12 @@ struct ClusterReader {
         return copies
     }
 
-    /// Nil if the key is absent, or a document.
+    /// Nil if the key is absent.
     private func readInParts(_ original: SourceSummary, with client: Martlet) async throws
         -> KeySummary?
     {
-        guard let key = try await client.readCollection(Key(original.key), takesString: true) else {
+        guard let key = try await SnapshotReader(client, configuration).read(Key(original.key))
+        else {
             return nil
         }
         var summary = KeySummary(horizonMs: original.summary.horizonMs)

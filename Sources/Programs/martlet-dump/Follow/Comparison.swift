@@ -18,8 +18,7 @@ struct Comparison {
     let migration: Migration
     let primary: Migration.Primary
     let database: UInt64
-    /// Of that database; nil if the cluster has none such.
-    let client: Martlet?
+    let cluster: ClusterReader
     let isFollowed: Bool
 
     private var toleranceMs: UInt64 {
@@ -117,8 +116,7 @@ struct Comparison {
 
     private func compare(_ originals: [SourceSummary]) async throws -> [ClusterReader.Difference] {
         try await migration.retry {
-            try await ClusterReader(client: client)
-                .differences(from: originals, toleranceMs: toleranceMs)
+            try await cluster.differences(from: originals, toleranceMs: toleranceMs)
         }
     }
 }

@@ -78,6 +78,9 @@ struct FollowOptions: Sendable {
         for name in Self.numbers where has(name) && number(name) ?? 0 == 0 {
             throw .usage("'\(name)' needs a positive number without a unit")
         }
+        if has("--undo"), let name = ["--no-fence", "--pause-max"].first(where: has) {
+            throw .usage("'--undo' excludes '\(name)'")
+        }
         guard words.count <= 2 else { throw .usage("'\(action)' takes one URL") }
         do {
             if words.count == 2 { url = try RedisURL(words[1]) }

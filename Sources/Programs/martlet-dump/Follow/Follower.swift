@@ -89,7 +89,7 @@ final class Follower: Sendable {
         let (shards, scans) = try await inspectSource(known: known, target.limits)
         // Before the options are kept.
         _ = try spoolShare(among: shards.count)
-        let members = await target.members()
+        let members = await target.client.members()
         try state.update { state in
             (state.url, state.options) = (source.url.description, options.kept)
             (state.members, state.scans) = (members, scans)

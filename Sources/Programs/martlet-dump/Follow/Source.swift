@@ -37,7 +37,8 @@ struct Source: Sendable {
     var address: SocketAddress { SocketAddress(host: url.host, port: url.port) }
 
     func connect(to address: SocketAddress, timeoutMs: UInt64 = 60_000) throws -> SourceConnection {
-        try SourceConnection(to: address, url, tls: tls, timeoutMs: timeoutMs)
+        try SourceConnection(
+            to: address, user: url.user, password: url.password, tls: tls, timeoutMs: timeoutMs)
     }
 
     /// The current primaries, ascending by slot.

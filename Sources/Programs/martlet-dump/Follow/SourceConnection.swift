@@ -18,6 +18,7 @@ final class SourceConnection {
         "LOADING", "BUSY", "NOMASTERLINK", "MASTERDOWN", "CLUSTERDOWN", "TRYAGAIN", "MOVED", "ASK",
     ]
 
+    private static let arrayHeaderSizeMax = 32
     private static let budgetAgeNsMax: UInt64 = 1_000_000_000
     /// How servers and proxies say that a command or its argument is not available.
     private static let lackPhrases = [
@@ -33,7 +34,10 @@ final class SourceConnection {
     private var database: UInt64 = 0
     private var measured: (budget: ReadBudget, ns: UInt64)?
 
-    init(to address: SocketAddress, _ url: RedisURL, tls: TLSClient?, timeoutMs: UInt64) throws {
+    init(
+        to address: SocketAddress, user: [UInt8]?, password: [UInt8]?, tls: TLSClient?,
+        timeoutMs: UInt64
+    ) throws {
         (self.address, self.timeoutMs) = (address, timeoutMs)
         var limits = ReplyLimits()
         limits.bulkSizeMax = 16 << 30
@@ -45,8 +49,8 @@ final class SourceConnection {
             throw SourceOutage(
                 description: "cannot connect to \(address): \(error)", isRefusal: error.isRefusal)
         }
-        guard url.user != nil || url.password != nil else { return }
-        try send([["AUTH"] + (url.user.map { [$0] } ?? []) + [url.password ?? []]])
+        guard user != nil || password != nil else { return }
+        try send([["AUTH"] + (user.map { [$0] } ?? []) + [password ?? []]])
         // The text could quote the password.
         guard case .error(let text) = try receiveAny() else { return }
         guard !text.hasPrefix("ERR max number") else { throw problem(text, of: "AUTH") }
@@ -81,6 +85,20 @@ final class SourceConnection {
             if let reply = try nextReply() { return reply }
             parser.append(try receiveBytes())
         }
+    }
+
+    /// If the next reply is an array, returns the number of its items, which can then be received
+    /// one by one. Nothing may have arrived since the previous reply.
+    func receiveArrayHeader() throws -> Int? {
+        var bytes: [UInt8] = []
+        while !bytes.contains(UInt8(ascii: "\n")), bytes.count < Self.arrayHeaderSizeMax {
+            bytes += try receiveBytes()
+        }
+        let line = bytes.prefix(Self.arrayHeaderSizeMax).prefix { $0 != UInt8(ascii: "\r") }
+        let isArray = line.first == UInt8(ascii: "*")
+        let count = isArray ? UInt32(String(decoding: line.dropFirst(), as: UTF8.self)) : nil
+        parser.append(count == nil ? bytes : Array(bytes.dropFirst(line.count + 2)))
+        return count.map(Int.init)
     }
 
     /// Nil if no whole reply has arrived in that time.

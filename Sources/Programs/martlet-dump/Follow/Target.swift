@@ -13,7 +13,7 @@ struct Target: Sendable {
     let limits: ServerLimits
     /// The follower's.
     private let id: String
-    private let configuration: Martlet.Configuration
+    private let base: Martlet.Configuration
 
     init(_ options: FollowOptions, _ state: SpoolState) async throws {
         var configuration = try options.clusterConfiguration(
@@ -21,7 +21,7 @@ struct Target: Sendable {
         // Whatever the cluster's defaults are, reads must see what transactions have written.
         configuration.consistency = Consistency(r: .quorum)
         let client = try Martlet(configuration)
-        (self.configuration, self.client, id) = (configuration, client, state.id)
+        (base, self.client, id) = (configuration, client, state.id)
         let info = try await Self.info("martlet", of: client)
         guard info["cluster_id"] != nil else {
             throw Failure.failed("the server is not a Martlet node")
@@ -55,18 +55,6 @@ struct Target: Sendable {
         }
         return "The cluster's size bounds apply only after the cut-over. A quota that is exceeded "
             + "then refuses writes, and a cache evicts: see 'martletctl keyspace list'."
-    }
-
-    /// The members' client addresses; none if the user may not ask.
-    func members() async -> [String] {
-        let rows = (try? await client.command("CLUSTER", "SLOTS", isRead: true))?.items ?? []
-        let addresses = rows.flatMap { $0.items?.dropFirst(2) ?? [] }.compactMap { node in
-            guard let host = try? node.item(0).text, let port = try? node.item(1).number else {
-                return String?.none
-            }
-            return SocketAddress(host: host, port: UInt16(clamping: port)).description
-        }
-        return Set(addresses).sorted()
     }
 
     /// - Parameter action: a subcommand of `DFOLLOW`.
@@ -131,9 +119,18 @@ struct Target: Sendable {
 
     /// The client's connections close when `body` returns.
     func withClient(of database: Int, _ body: (Martlet) async throws -> Void) async throws {
-        var configuration = configuration
+        try await body(database == 0 ? client : Martlet(configuration(of: database)))
+    }
+
+    /// - Parameter client: of that database; nil if the cluster has none such.
+    func reader(of database: UInt64, _ client: Martlet?) -> ClusterReader {
+        ClusterReader(client: client, configuration: configuration(of: Int(clamping: database)))
+    }
+
+    private func configuration(of database: Int) -> Martlet.Configuration {
+        var configuration = base
         configuration.database = database
-        try await body(database == 0 ? client : Martlet(configuration))
+        return configuration
     }
 
     func indexNames() async throws -> Set<[UInt8]> {

@@ -148,7 +148,8 @@ final class Verifier {
 
     private func comparison(_ index: Int, _ database: UInt64, _ client: Martlet?) -> Comparison {
         Comparison(
-            migration: migration, primary: primaries[index], database: database, client: client,
+            migration: migration, primary: primaries[index], database: database,
+            cluster: target.reader(of: database, client),
             isFollowed: isFollowed)
     }
 

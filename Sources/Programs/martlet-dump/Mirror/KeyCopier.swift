@@ -9,9 +9,6 @@ final class KeyCopier {
     /// A database, or nil for all, and a prefix.
     typealias Scope = (database: Int?, prefix: [UInt8])
 
-    /// They are saved with the cursor.
-    private static let unsettledMax = 1000
-
     private let source: Databases
     private let target: MirrorTarget
     private let options: Options
@@ -20,22 +17,19 @@ final class KeyCopier {
     private(set) var deletedCount = 0
     /// Whether the target lacks something that it cannot store.
     var isPartial = false
-    /// Large collections that changed while they were read, and have to be copied again.
-    var unsettled: [ChangedKey] = []
 
     init(from source: Databases, to target: MirrorTarget, _ options: Options, sparing: SparedKeys) {
         (self.source, self.target, self.options, spared) = (source, target, options, sparing)
     }
 
     private func reader(of database: Int) throws -> DatabaseReader {
-        DatabaseReader(
-            client: try source.client(of: database), database: database, pattern: options.pattern,
-            wholeSizeMax: options.wholeSizeMax)
+        try source.reader(
+            of: database, pattern: options.pattern, wholeSizeMax: options.wholeSizeMax)
     }
 
-    /// Copies or deletes these keys, and the unsettled ones.
+    /// Copies or deletes these keys.
     func copy(_ keys: [ChangedKey]) async throws {
-        let wanted = Set(keys + exchange(&unsettled, with: [])).filter {
+        let wanted = Set(keys).filter {
             options.database ?? $0.database == $0.database
         }
         for (database, keys) in Dictionary(grouping: wanted, by: \.database) {
@@ -47,9 +41,8 @@ final class KeyCopier {
     func unusedDatabases() async throws -> [Int] {
         var unused: [Int] = []
         for database in try target.databases().sorted() where database < source.count {
-            let all = DatabaseReader(
-                client: try source.client(of: database), database: database, pattern: "*",
-                wholeSizeMax: options.wholeSizeMax)
+            let all = try source.reader(
+                of: database, pattern: "*", wholeSizeMax: options.wholeSizeMax)
             if try await !all.hasKeys() { unused.append(database) }
         }
         return unused
@@ -57,7 +50,7 @@ final class KeyCopier {
 
     /// Makes the target equal to the cluster within the scopes.
     func copyAll(_ scopes: [Scope], progress: () -> Void) async throws {
-        (unsettled, isPartial, spared.omissions) = ([], false, Omissions())
+        (isPartial, spared.omissions) = (false, Omissions())
         for database in options.database.map({ [$0] }) ?? Array(0..<source.count) {
             let prefixes = scopes.filter { $0.database ?? database == database }.map(\.prefix)
             guard !prefixes.isEmpty else { continue }
@@ -108,24 +101,10 @@ final class KeyCopier {
             copiedCount += writes.count
         } takeLarge: { key in
             absent.remove(Key(key.name))
-            try await copy(key, in: database)
+            try await target.write([replacement(key.name, key.value, key.deadlineMs)], in: database)
+            copiedCount += 1
         }
         try await delete(Array(absent), in: database)
-    }
-
-    private func copy(_ key: LargeKey, in database: Int) async throws {
-        // A field's expiry counts as a change too, and may never end. A write is reported again.
-        if key.hasChanged, !key.value.outline.hasFieldExpiry {
-            guard unsettled.count < Self.unsettledMax else {
-                throw Failure.failed(
-                    "over \(Self.unsettledMax) large collections change faster than they are read")
-            }
-            unsettled.append(ChangedKey(Key(key.name), in: database))
-        }
-        // The parts of a list or a stream that has changed do not fit together.
-        guard let last = key.value.last, !(key.hasChanged && last.isStream) else { return }
-        try await target.write([replacement(key.name, key.value, key.deadlineMs)], in: database)
-        copiedCount += 1
     }
 
     private func replacement(_ key: [UInt8], _ value: SpooledValue, _ deadlineMs: UInt64?)

@@ -5,20 +5,18 @@ internal import MartletPlatform
 
 /// How far a mirror has come, in the file that it continues from.
 ///
-///     {"version": 1, "cursor", "selection", "target", "unsettled": [[database, key]], "partial",
-///      "exclusions", "spared_databases", "spares", "servers", "replication_id"}
+///     {"version": 1, "cursor", "selection", "target", "partial", "exclusions",
+///      "spared_databases", "spares", "servers", "replication_id"}
 struct MirrorState: Equatable {
     private static let version = 1
     private static let sizeMax = 256 << 20
 
-    /// The target has every change before it, except for `unsettled`. Nil until a full copy ends.
+    /// The target has every change before it. Nil until a full copy ends.
     var cursor: ChangeCursor?
     /// The options that select keys.
     var selection = ""
     /// See `MirrorTarget.identity`.
     var target = ""
-    /// Large collections that were written to while they were read.
-    var unsettled: [ChangedKey] = []
     /// See `KeyCopier.isPartial`.
     var isPartial = false
     /// The patterns that a follower has excluded. `FLUSHALL` makes the cluster forget them.
@@ -37,18 +35,14 @@ struct MirrorState: Equatable {
         let bytes = try FileSystem.read(path, bytesMax: sizeMax)
         guard let json = try? JSON(parsing: bytes), json["version"]?.integer == version,
             let cursor = json["cursor"]?.string, let selection = json["selection"]?.string,
-            let target = json["target"]?.string, let unsettled = json["unsettled"]?.elements
+            let target = json["target"]?.string
         else { throw invalid }
-        let keys = try unsettled.map { pair in
-            guard let database = pair.elements.first?.integer,
-                (0..<Databases.countMax).contains(database),
-                let key = pair.elements.last?.string.flatMap({ [UInt8](percentEncoded: $0) })
-            else { throw invalid }
-            return ChangedKey(Key(key), in: database)
-        }
+        // Releases before 0.6.0 list there the keys that they could not copy.
+        let isComplete = json["unsettled"]?.elements.isEmpty ?? true
         return MirrorState(
-            cursor: cursor.isEmpty ? nil : ChangeCursor(rawValue: cursor), selection: selection,
-            target: target, unsettled: keys, isPartial: json["partial"]?.bool == true,
+            cursor: cursor.isEmpty || !isComplete ? nil : ChangeCursor(rawValue: cursor),
+            selection: selection,
+            target: target, isPartial: json["partial"]?.bool == true,
             exclusions: json["exclusions"]?.elements.compactMap(\.string) ?? [],
             sparedDatabases: json["spared_databases"]?.elements.compactMap(\.integer) ?? [],
             sparesKeys: json["spares"]?.bool == true,
@@ -65,8 +59,6 @@ struct MirrorState: Equatable {
             "spared_databases": .array(sparedDatabases.map(JSON.integer)),
             "servers": .array(servers.addresses.map(JSON.string)),
             "replication_id": .string(servers.replicationID),
-            "unsettled": .array(
-                unsettled.map { [.integer($0.database), .string($0.key.bytes.percentEncoded)] }),
         ]
         try FileSystem.writeAtomically(Array((json.text + "\n").utf8), to: path)
     }

@@ -65,7 +65,8 @@ final class MirrorTarget {
         url.password = configuration.password?.storedBytes
         if url.usesTLS { tls.set("--tls", to: "") }
         connect = { [url, client = try tls.makeClient()] in
-            try SourceConnection(to: $0, url, tls: client, timeoutMs: 10_000)
+            try SourceConnection(
+                to: $0, user: url.user, password: url.password, tls: client, timeoutMs: 10_000)
         }
         (seed, replicationID) = (configuration.nodes[0], known.replicationID)
         note(known.addresses)
@@ -204,13 +205,14 @@ final class MirrorTarget {
             let found = (info[field] ?? "").split(separator: ".").compactMap { Int($0) }
             return !found.lexicographicallyPrecedes(version)
         }
-        let isNew = isAtLeast("valkey_version", 9, 1) || isAtLeast("redis_version", 8, 8)
+        // Redis 8.8 and later agree on the listpacks of this version only.
+        if isAtLeast("redis_version", 8, 8) { return (.redis88, .new) }
         let version: RDBVersion =
             isAtLeast("valkey_version", 9)
             ? .valkey9
             : isAtLeast("redis_version", 7, 4)
                 ? .redis74 : isAtLeast("redis_version", 7) ? .redis7 : .redis5
-        return (version, isNew ? .new : .old)
+        return (version, isAtLeast("valkey_version", 9, 1) ? .new : .old)
     }
 
     // MARK: Keys

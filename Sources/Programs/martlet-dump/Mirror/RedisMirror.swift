@@ -142,11 +142,10 @@ final class RedisMirror {
             (keys, cursor) = (keys + page.keys, page.cursor)
         }
         guard try await isTargetSame() else { return false }
-        copier.unsettled = state.unsettled
         try await copier.copy(keys)
         try save(cursor)
         reportIfDue()
-        guard isOnce, isAtEnd, state.unsettled.isEmpty else { return false }
+        guard isOnce, isAtEnd else { return false }
         return try await isTargetSame()
     }
 
@@ -166,7 +165,7 @@ final class RedisMirror {
             for line in omissions.lines { Self.report(line) }
             Self.report("warning: the target differs in those keys; --force overrides this")
         }
-        (state.cursor, state.unsettled) = (cursor, copier.unsettled)
+        state.cursor = cursor
         (state.isPartial, state.servers) = (copier.isPartial, target.servers)
         state.sparesKeys = cursor != nil && (state.sparesKeys || omissions.isPartial)
         if state != saved { try state.save(to: statePath) }
@@ -207,11 +206,7 @@ final class RedisMirror {
     }
 
     private var counts: String {
-        let unsettled = copier.unsettled.first.map {
-            "; \(copier.unsettled.count) large collections, such as "
-                + "'\($0.key.bytes.prefix(200).percentEncoded)', change while they are read"
-        }
-        return "\(copier.copiedCount) keys copied, \(copier.deletedCount) deleted\(unsettled ?? "")"
+        "\(copier.copiedCount) keys copied, \(copier.deletedCount) deleted"
     }
 
     private func reportIfDue() {

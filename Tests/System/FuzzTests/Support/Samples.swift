@@ -99,7 +99,8 @@ enum Samples {
         "GET k", "SET k v PX 1000 NX GET", "SETRANGE k 3 v", "INCRBY k -9", "INCRBYFLOAT k 1e3",
         "BITFIELD k GET u8 0 OVERFLOW SAT INCRBY i16 #2 5", "BITCOUNT k 0 -1 BIT",
         "EXPIRE k 7 NX", "DGET k R 2", "DPUT k c v W QUORUM DW 1", "DDEL k c TIMEOUT 300",
-        "RESTORE k 0 payload REPLACE", "DUMP k", "OBJECT ENCODING k", "DEXPORT k", "DIMPORT k r",
+        "RESTORE k 0 payload REPLACE", "DUMP k", "OBJECT ENCODING k", "DDUMP k", "DEXPORT k",
+        "DIMPORT k r",
     ].compactMap { text in
         let words = text.split(separator: " ").map { Array($0.utf8) }
         guard case .key(let request) = Invocation.interpret(arguments: words) else { return nil }

@@ -95,10 +95,10 @@ final class KeyRepair {
         async throws
     {
         guard database < KeySelection.databaseCount else {
-            return try await body(ClusterReader(client: nil))
+            return try await body(committer.target.reader(of: database, nil))
         }
         try await committer.target.withClient(of: Int(database)) {
-            try await body(ClusterReader(client: $0))
+            try await body(committer.target.reader(of: database, $0))
         }
     }
 
