@@ -177,11 +177,16 @@ func support(_ folder: String, _ dependencies: [String] = []) -> Target {
 
 /// As a shared library RocksDB calls the loader for a thread's counters at every comparison of
 /// keys: a fifteenth of a write. `MARTLET_ROCKSDB=shared` is for sanitizers, which tell a library
-/// by its file, and for systems that have no other.
-let rocksDB =
-    Context.environment["MARTLET_ROCKSDB"] == "shared"
-    ? ["rocksdb", "lz4", "zstd", "xxhash"]
-    : [":librocksdb.a", "snappy", "z", "bz2", "lz4", "zstd", "xxhash"]
+/// by its file, and for systems that have no other. The path of a static library chooses that one.
+let rocksDB: [LinkerSetting] = {
+    let choice = Context.environment["MARTLET_ROCKSDB"] ?? ""
+    let shared: [LinkerSetting] = ["lz4", "zstd", "xxhash"].map { .linkedLibrary($0) }
+    guard choice != "shared" else { return [.linkedLibrary("rocksdb")] + shared }
+    let archive: LinkerSetting =
+        choice.hasSuffix(".a")
+        ? .unsafeFlags(["-Xlinker", choice]) : .linkedLibrary(":librocksdb.a")
+    return [archive] + ["snappy", "z", "bz2"].map { .linkedLibrary($0) } + shared
+}()
 
 /// Lua is linked statically, so that `Sources/C/CLua` can replace cjson's buffer and wrap string
 /// interning and `sprintf`. `-z now` keeps a script from being suspended in the dynamic loader.
@@ -215,7 +220,7 @@ let package = Package(
                 "memtable", "order", "snapshots", "table_file", "table_format", "tables",
                 "versions", "yield",
             ].map { $0 + ".cc" },
-            linkerSettings: rocksDB.map { .linkedLibrary($0) }
+            linkerSettings: rocksDB
                 + [.unsafeFlags(["-Xlinker", "--wrap=_ZN7rocksdb6crc32c6ExtendEjPKcm"])]),
         // The sandbox around Lua, which cannot be Swift: Lua raises errors with longjmp.
         .target(name: module("CLua"), path: sources("CLua"), linkerSettings: lua),

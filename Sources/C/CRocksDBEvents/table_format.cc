@@ -9,6 +9,7 @@
 
 #include "files.hh"
 #include "table_format.h"
+#include "versions.hh"
 
 namespace {
 
@@ -27,6 +28,14 @@ class TableFormat final : public rocksdb::TableFactory {
   const char *Name() const override { return whole_->Name(); }
   const Customizable *Inner() const override { return whole_.get(); }
   bool IsDeleteRangeSupported() const override { return true; }
+
+#if MARTLET_ROCKSDB_IS_AT_LEAST(9, 8)
+  std::unique_ptr<TableFactory> Clone() const override {
+    auto clone = std::make_unique<TableFormat>(whole_->Clone());
+    if (is_partitioned_) clone->Partition();
+    return clone;
+  }
+#endif
 
   void Partition() { is_partitioned_ = true; }
 

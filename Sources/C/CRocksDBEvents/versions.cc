@@ -2,10 +2,8 @@
 
 #include <rocksdb/db.h>
 #include <rocksdb/options.h>
-#include <rocksdb/version.h>
 
-#define MARTLET_ROCKSDB_IS_AT_LEAST(major, minor) \
-  (ROCKSDB_MAJOR > (major) || (ROCKSDB_MAJOR == (major) && ROCKSDB_MINOR >= (minor)))
+#include "versions.hh"
 
 #if !MARTLET_ROCKSDB_IS_AT_LEAST(7, 8)
 #error "Martlet needs RocksDB 7.8 or later"

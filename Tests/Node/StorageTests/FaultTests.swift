@@ -221,7 +221,8 @@ enum FullDisk {
             try storage.write(Sample.batch(0..<100, valueSize: 4096), mayStall: true) == .written,
             "refused on an empty disk")
         try storage.flush()
-        try storage.put("unflushed", "1")
+        // More than the rest of the WAL's preallocation, which RocksDB 9.10 frees before a flush.
+        try storage.put("unflushed", String(repeating: "1", count: 250_000))
         try storage.sync()
 
         // Somebody else takes all of it, and what is kept for flushes too.
