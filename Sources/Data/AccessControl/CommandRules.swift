@@ -92,7 +92,11 @@ struct CommandRules: Sendable {
             guard let commands = CommandCategory.commands(in: Array(rule.target.dropFirst())) else {
                 throw .unknownName
             }
-            return rule.commands = commands
+            // Every program needs `+@connection`, and none means to kill or pause others by it.
+            let omitsAdmin = rule.allows && rule.target == [UInt8]("@connection")
+            return rule.commands = commands.filter {
+                !omitsAdmin || !CommandTable.spec($0).categories.contains(.admin)
+            }
         }
         if let spec = CommandTable.find(rule.target) {
             return rule.commands = [spec.id] + spec.subcommands.map(\.id)

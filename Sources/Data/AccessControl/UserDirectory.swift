@@ -107,3 +107,12 @@ public struct UserDirectory: Sendable, Equatable {
         return update
     }
 }
+
+extension UserRecords {
+    /// Whether a client without credentials has every permission, or can give it to itself.
+    public var admitsAnyone: Bool {
+        guard let record = self[User.defaultName] else { return true }
+        let user = User(name: record.name, definition: record.definition)
+        return user.isOpen && user.mayRun(.aclSetUser)
+    }
+}

@@ -15,7 +15,7 @@ struct AdminAccess {
 
     let configuration: Configuration
     let logins: LoginGuard
-    /// Nil while the node is starting. Then the setting `password` gives read-only access.
+    /// Nil while the node is starting. Then the setting `password` shows only its progress.
     let users: UserDirectory?
     let audit: AuditLog?
 
@@ -26,7 +26,9 @@ struct AdminAccess {
     func check(_ request: HTTPRequest) -> Verdict {
         let verdict = authenticate(request)
         guard case .admitted(let user) = verdict else { return verdict }
-        guard users != nil || request.isReadOnly else { return .refused(Self.starting) }
+        guard users != nil || request.isReadOnly && request.path != "/v1/config" else {
+            return .refused(Self.starting)
+        }
         guard let reason = AdminRights.refusal(of: request, by: user) else { return verdict }
         // A browser asks for credentials only after a 401.
         guard request.header("authorization") != nil else {

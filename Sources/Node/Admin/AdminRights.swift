@@ -6,9 +6,13 @@ internal import MartletRESP
 /// What a user may do at the admin port. It follows from the commands that the user may run, so the
 /// port gives nobody what the ACL rules withhold.
 enum AdminRights {
+    static func hasFullAccess(_ user: User) -> Bool {
+        user.mayRun(.configSet) && user.mayRun(.shutdown)
+    }
+
     /// Why the user may not make the request; nil if it may.
     static func refusal(of request: HTTPRequest, by user: User) -> String? {
-        let hasFullAccess = user.mayRun(.configSet) && user.mayRun(.shutdown)
+        let hasFullAccess = hasFullAccess(user)
         // The permissions of `DKEYS` apply to these.
         guard request.isReadOnly || AdminRouter.jobPaths.contains(request.path) else {
             return hasFullAccess ? nil : "this user may not change anything: it needs '+@admin'"

@@ -148,6 +148,9 @@ public struct AdminRouter: Sendable {
             if let user, Self.jobPaths.contains(request.path) {
                 return try answerJobs(request, method, as: user)
             }
+            if let user, request.path == "/v1/backup" {
+                return try answerBackup(request, method, as: user)
+            }
             return try answer(request, method)
         } catch {
             switch error {
@@ -202,7 +205,6 @@ public struct AdminRouter: Sendable {
         case "/v1/forget", "/v1/remove": return try answerRemoval(.forget, request, method)
         case "/v1/recover": return try answerRemoval(.recover, request, method)
         case let path where path.hasPrefix("/v1/regions"): return try answerRegions(request, method)
-        case "/v1/backup": return try answerBackup(request, method)
         case "/v1/upgrade": return .json(try backend.upgrade().json)
         case "/v1/upgrade/finalize": return .json(try backend.finalizeUpgrade().json)
         case "/v1/explain":

@@ -76,6 +76,14 @@ public struct BackupReport: Sendable, Equatable {
 
     public var isUnderWay: Bool { state == .copying || state == .checking }
 
+    /// For a user who only monitors: without the texts, which name keys, users and indexes.
+    var summary: BackupReport {
+        var summary = self
+        (summary.details, summary.parts, summary.previous) = ([:], nil, nil)
+        summary.reason = reason.map { _ in "only a user with '+@admin' may see the reason" }
+        return summary
+    }
+
     /// Scripted against: names may be added, never changed.
     ///
     ///     {"node", "state", "folder", "name", "copied_bytes", "milliseconds", "reason", "cause",

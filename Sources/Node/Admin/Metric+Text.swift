@@ -49,14 +49,20 @@ extension Metric {
         out += " \(value)\n"
     }
 
+    /// The format has escapes only for `\`, `"` and the line feed. Other control characters become
+    /// the text `\u{1b}`. Where a label has that text itself, its backslash is written in the same
+    /// way, so that two labels never become one.
     private static func escaped(_ text: String, quotes: Bool) -> String {
-        var out = ""
-        for character in text.unicodeScalars {
+        var (out, rest) = ("", text.unicodeScalars[...])
+        while let character = rest.popFirst() {
             switch character {
-            case "\\": out += "\\\\"
+            case "\\": out += rest.starts(with: "u{".unicodeScalars) ? #"\\u{5c}"# : #"\\"#
             case "\n": out += "\\n"
             case "\"" where quotes: out += "\\\""
-            default: out.unicodeScalars.append(character)
+            case " "..."~": out.unicodeScalars.append(character)
+            default:
+                let shown = String(character).printable
+                out += shown.utf8.first == UInt8(ascii: "\\") ? "\\" + shown : shown
             }
         }
         return out

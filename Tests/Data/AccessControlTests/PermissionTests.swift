@@ -1,4 +1,5 @@
 import MartletAccessControl
+import MartletMembership
 import MartletRESP
 import Testing
 
@@ -33,10 +34,36 @@ import Testing
             #expect(named > 0 && named == spec.categories.rawValue.nonzeroBitCount, "\(spec.name)")
             for (name, plus, minus) in byCategory {
                 let isMember = spec.categories.isNamed(name)
-                #expect(plus.denial(of: request) == (isMember ? nil : denial))
+                let isLeftOut = name == "@connection" && spec.categories.contains(.admin)
+                #expect(plus.denial(of: request) == (isMember && !isLeftOut ? nil : denial))
                 #expect(minus.denial(of: request) == (isMember ? denial : nil))
             }
         }
+    }
+
+    @Test(arguments: [
+        "+@read +@connection", "+@all -@dangerous",
+        "+@read +@write +@transaction +@connection +info",
+    ])
+    func `the manual's users of programs administer nothing`(rules: String) throws {
+        let program = try user("~* " + rules)
+        let granted = CommandTable.flat.filter { program.mayRun($0.id) }
+        #expect(granted.filter { $0.categories.contains(.admin) }.map(\.name) == [])
+        #expect(program.allows("CLIENT SETNAME a"))
+        #expect(try user(rules + " +client|kill").allows("CLIENT KILL ID 1"))
+    }
+
+    @Test(arguments: [
+        ("-flushall", true), ("off", false), (">p", false), ("-@dangerous", false),
+    ])
+    func `a default user that cannot give itself everything keeps strangers out`(
+        rules: String, admits: Bool
+    ) throws {
+        var users = UserDirectory()
+        try users.set("other", "on >p")
+        #expect(users.records.admitsAnyone)
+        try users.set("default", rules)
+        #expect(users.records.admitsAnyone == admits)
     }
 
     @Test func `every key of every command is checked, also behind DCALL`() throws {

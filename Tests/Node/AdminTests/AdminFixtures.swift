@@ -66,6 +66,10 @@ final class FixedBackend: AdminBackend {
         report.copiedBytes = 65_536
         report.milliseconds = 9
         report.figures["operation"] = operation
+        if operation == 13 {
+            (report.reason, report.previous) = ("key 'private'", ["reason": "key 'private'"])
+            report.details["left_out"] = [["key": "private"]]
+        }
         report.backups = [
             BackupReport.Backup(name: "monday", time: 7, epoch: 3, files: 5, bytes: 70_000)
         ]

@@ -4,6 +4,18 @@ import Testing
 @testable import MartletAdmin
 
 @Suite struct AdminMetricTests {
+    @Test func `control characters in labels become text, and labels stay distinct`() {
+        let labels = ["a\u{1b}[2J\r\0", "\u{85}\u{202e}é", "\u{1b}", #"\u{1b}"#]
+        let text = Metric.text([
+            Metric("m", .gauge, "H.", labels.map { MetricSample(1, ["l": $0]) })
+        ])
+        #expect(
+            text.split(separator: "\n").dropFirst(2) == [
+                #"m{l="a\\u{1b}[2J\\u{d}\\u{0}"} 1"#, #"m{l="\\u{85}\\u{202e}é"} 1"#,
+                #"m{l="\\u{1b}"} 1"#, #"m{l="\\u{5c}u{1b}"} 1"#,
+            ])
+    }
+
     @Test func `the text is Prometheus'`() {
         let histogram = MetricHistogram(
             bounds: [0.001, 0.1, 1], counts: [2, 0, 3], count: 6, sum: 7.25)

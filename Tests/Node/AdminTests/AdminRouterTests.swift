@@ -301,13 +301,13 @@ import Testing
         #expect(sink.lines.count == 3)
     }
 
-    @Test func `nothing is changed before the node knows its users`() {
+    @Test func `no setting is shown or changed before the node knows its users`() {
         let router = AdminRouter(
             backend: FixedBackend(), configuration: store, users: nil, log: Log(sink: sink))
         let statuses = ["GET", "PUT"].map {
             router.respond(to: HTTPRequest(method: $0, target: Array("/v1/config".utf8))).status
         }
-        #expect(statuses == [200, 503])
+        #expect(statuses == [503, 503])
     }
 
     @Test func `a password that is set is neither shown nor logged`() throws {

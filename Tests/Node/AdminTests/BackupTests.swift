@@ -1,5 +1,7 @@
+import MartletAccessControl
 import MartletEssentials
 import MartletLogging
+import MartletMembership
 import MartletSettings
 import MartletTestSupport
 import Testing
@@ -31,6 +33,23 @@ import Testing
         ]
         #expect(try ask("GET") == (200, expected))
         #expect(try ask("DELETE", "{}") == (200, expected))
+    }
+
+    @Test(arguments: [("+info", false), ("+@admin", true)])
+    func `only an administrator sees the keys that a restore names`(rule: String, sees: Bool) throws
+    {
+        var (users, records) = (UserDirectory(), UserRecords())
+        let rules = ["-@all", rule].map { Array($0.utf8) }
+        records.apply(try users.update(User.defaultName, rules: rules) { $0 })
+        users.follow(records)
+        let router = AdminRouter(
+            backend: FixedBackend(), configuration: ConfigurationStore(Configuration()),
+            users: users, log: Log(sink: sink))
+        let target = Array("/v1/backup?operation=13".utf8)
+        let report = try JSON(
+            parsing: router.respond(to: HTTPRequest(method: "GET", target: target)).body)
+        #expect(report["state"] == "done" && report["operation"] == 13)
+        #expect(report.text.contains("private") == sees)
     }
 
     @Test(arguments: ["GET", "DELETE"]) func `a request can name one operation`(method: String)

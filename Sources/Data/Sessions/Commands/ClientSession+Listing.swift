@@ -34,7 +34,7 @@ extension ClientSession {
         let output = " obl=0 oll=\(info.outputBytes > 0 ? 1 : 0) omem=\(info.outputBytes)"
         let all =
             " tot-mem=\(heldBytes) events=r cmd=\(info.commandName)"
-            + " user=\(String(decoding: user.name, as: UTF8.self)) redir=\(redirectID)"
+            + " user=\(String(decoding: user.name, as: UTF8.self).printable) redir=\(redirectID)"
         let client =
             " resp=\(options.encoder.version == .three ? 3 : 2) lib-name=\(info.libraryName)"
             + " lib-ver=\(info.libraryVersion)"
