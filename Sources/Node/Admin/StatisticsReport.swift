@@ -24,11 +24,12 @@ public struct StatisticsReport: Sendable {
     ///                   "targets": [node]},
     ///         "repair": {"age_seconds", "period_seconds", "keys_repaired"},
     ///         "tombstones": {"count", "age_seconds", "purged", "waits_for": [node]},
-    ///         "logs": `LogsReport`, "regions": {name: `RegionFlow`}}}]}
+    ///         "logs": `LogsReport`, "regions": {name: `RegionFlow`}, "same_password"}}]}
     ///
     /// `commands`, `writes`, `errors`, `latency_us`, `keys_repaired` and `purged` count from the
     /// member's start. `latency_us` has the histogram's buckets that are not empty. What is not
-    /// known or does not apply is null.
+    /// known or does not apply is null. `same_password` compares another member with the node that
+    /// was asked.
     public var json: JSON {
         [
             "nodes": .array(

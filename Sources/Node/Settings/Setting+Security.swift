@@ -9,6 +9,8 @@ extension Setting {
             with Basic authentication. If it is empty, the default user needs no password, unless
             ACL SETUSER has given it one. Use 'password-file' or the configuration file: every user
             of the machine can read the command line. Redis' name 'requirepass' is accepted too.
+            With a password, a cluster of several nodes also needs 'cluster-secret', and CONFIG SET
+            cannot change the password: use 'martletctl config set --all'.
             """),
         Setting(
             .security, "password-file", \.passwordFile,
@@ -25,8 +27,9 @@ extension Setting {
             "shared secret with which nodes authenticate each other",
             """
             Each side of a peer connection proves that it knows the secret, which is never sent.
-            Without one, any program that reaches 'peer-listen' can read and write all data. To
-            change it without an outage, see 'cluster-secret-alternate'.
+            Without one, any program that reaches 'peer-listen' can read and write all data. So a
+            node whose clients must authenticate has no peers until it has a secret. To change it
+            without an outage, see 'cluster-secret-alternate'.
             """),
         Setting(
             .security, "cluster-secret-file", \.clusterSecretFile,

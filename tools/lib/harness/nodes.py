@@ -51,6 +51,8 @@ class Node(Server):
             **settings, "data-dir": self.data, "listen": self.address,
             "peer-listen": self.peer_address, "admin-listen": self.admin_address,
         }  # fmt: skip
+        if password:
+            self.settings.setdefault("cluster-secret", "secret-of-the-harness")
         # Environment variables: for every program that connects to it, and for its own processes.
         self.credentials = {"MARTLET_PASSWORD": password} if password else {}
         self.variables: dict[str, str] = {}

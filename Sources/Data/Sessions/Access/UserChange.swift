@@ -25,6 +25,9 @@ struct UserChange: Sendable {
         } catch {
             return desk.sessions.complete(number, .error(error.text))
         }
+        guard !leavesPeersOpen(update, on: desk) else {
+            return desk.sessions.complete(number, .error(Self.needsSecret))
+        }
         desk.change(.setUser(update), answering: number) { desk in
             if desk.users.records[name]?.definition == update.definition {
                 desk.sessions.complete(number, .ok)
@@ -35,6 +38,20 @@ struct UserChange: Sendable {
                     number, .error("ERR too many concurrent changes of this user: try again"))
             }
         }
+    }
+
+    private static let needsSecret =
+        "ERR anyone could bypass these rules through the peer port: first give every node the same "
+        + "'cluster-secret'"
+
+    /// A node that is alone refuses peers from then on, which a member of a larger cluster cannot.
+    private func leavesPeersOpen(_ update: UserUpdate, on desk: ClientDesk) -> Bool {
+        guard name == User.defaultName, desk.configuration.lacksClusterSecret,
+            desk.host.topology.activeMembers.count > 1
+        else { return false }
+        var records = desk.users.records
+        records.apply(update)
+        return !records.admitsAnyone
     }
 }
 

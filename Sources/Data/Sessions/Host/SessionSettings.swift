@@ -12,6 +12,8 @@ public struct SessionSettings: Sendable {
     public var allowsFlush = false
 
     public var passwordDigest: [UInt8]?
+    /// Whether `cluster-secret` is empty.
+    public var lacksClusterSecret = false
     public var isRecoveringACL = false
     public var requiresTLS = false
     public var idleTimeoutSeconds = 0

@@ -36,6 +36,7 @@ public struct Diagnosis: Sendable {
         let own = MemberSymptoms.problems(of: reports, in: topology)
         let all =
             availability + regions + absence + network + plan + layout + own + releases + migration
+            + passwords
         return Problem.Kind.allCases.flatMap { kind in all.filter { $0.kind == kind } }
     }
 
@@ -188,6 +189,18 @@ public struct Diagnosis: Sendable {
                 "the replicas of \(Figures.plural(violations, "partition")) span fewer zones than "
                     + "they could",
                 remedy: "give the zones equal total weights; 'martletctl ring' shows them")
+        ]
+    }
+
+    private var passwords: [Problem] {
+        let others = reports.filter { $0.json["same_password"] == false }.map(\.node)
+        guard !others.isEmpty else { return [] }
+        return [
+            Problem(
+                .password, nodes: others,
+                "'password' differs between node \(node) and \(others.named)",
+                remedy: "give every node the same one, with 'martletctl config set' and in its "
+                    + "configuration")
         ]
     }
 

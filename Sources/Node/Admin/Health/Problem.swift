@@ -27,7 +27,7 @@ public struct Problem: Hashable, Sendable {
         case diskFilling = "disk_filling"
         case hintsOld = "hints_old"
         case hintsDropped = "hints_dropped"
-        case repair, tombstones, backup, certificate
+        case repair, tombstones, backup, certificate, password
 
         case following, staged, upgrade, builds, silent, settings
 
@@ -38,7 +38,7 @@ public struct Problem: Hashable, Sendable {
                 .critical
             case .unreachable, .suspect, .views, .leader, .lost, .plan, .replicas, .zones, .unfit,
                 .atomicity, .errors, .overload, .lagging, .regionLag, .diskFilling, .hintsOld,
-                .hintsDropped, .repair, .tombstones, .backup, .certificate:
+                .hintsDropped, .repair, .tombstones, .backup, .certificate, .password:
                 .warning
             case .following, .staged, .upgrade, .builds, .silent, .settings: .notice
             }

@@ -28,6 +28,7 @@ extension Configuration {
         settings.slowlogEntriesMax = slowlogEntriesMax
         settings.slowlogThresholdUs = slowlogThresholdUs
         settings.passwordDigest = password.digest
+        settings.lacksClusterSecret = !clusterSecret.isSet
         settings.requiresTLS = tls == .yes
         return settings
     }

@@ -40,6 +40,7 @@ struct ConfigurationCommands: NodeCommandHandler {
         }
         let events = assignments.first { $0.name.lowercased() == KeyEventSetting.name }
         do throws(ConfigurationError) {
+            try refuseNewPassword(in: assignments)
             try node.configuration.set(assignments)
         } catch {
             return answer(.error(Self.describe(error)))
@@ -56,6 +57,23 @@ struct ConfigurationCommands: NodeCommandHandler {
         }
     }
 
+    /// A client would take OK to mean that the data is guarded, and the other members stay as they
+    /// are.
+    private func refuseNewPassword(
+        in assignments: [(name: String, value: String)]
+    ) throws(ConfigurationError) {
+        guard desk.host.topology.activeMembers.count > 1 else { return }
+        for (name, value) in assignments {
+            guard let setting = Setting.named(name), setting.name == "password",
+                value != setting.shown(in: node.configuration.current)
+            else { continue }
+            throw .conflict(
+                name: name.lowercased(),
+                reason: "it would change only this node: use 'martletctl config set --all "
+                    + "password', or ACL SETUSER, which the cluster stores")
+        }
+    }
+
     /// Redis' sentences around ours: tools look for their beginnings.
     private static func describe(_ error: ConfigurationError) -> String {
         let reason: String
@@ -63,7 +81,7 @@ struct ConfigurationCommands: NodeCommandHandler {
         case .unknown(let name, _):
             return "ERR Unknown option or number of arguments for CONFIG SET - '\(name)'"
         case .repeated: reason = "duplicate parameter"
-        case .needsRestart, .readOnly, .redisOnly: reason = "can't set immutable config"
+        case .needsRestart, .readOnly, .redisOnly: reason = "can't set immutable config: \(error)"
         case .invalidValue, .conflict, .malformed, .file, .noFile, .at, .several:
             reason = error.description
         }

@@ -98,6 +98,9 @@ extension Node {
         _ facts: NodeFacts, _ admin: AdminPort, _ log: Log
     ) throws(StartFailure) -> (Topology, RaftStored) {
         if let stored = past.topology {
+            if let reason = configuration.refusalOfPeers(in: stored) {
+                throw StartFailure(reason, isInSettings: true)
+            }
             if let consensus = past.consensus { return (stored, consensus) }
             let error = StorageError.corrupt(
                 reason:
@@ -111,6 +114,9 @@ extension Node {
         let seeds = try JoinList(configuration, sockets)
         var (joined, provisionalRole) = (Topology?.none, FoundingCheck.Role?.none)
         if !seeds.isFounder {
+            if let reason = configuration.refusalOfPeers(users: UserRecords()) {
+                throw StartFailure(reason, isInSettings: true)
+            }
             // A directory that existed may be a volume whose content was lost.
             let rule: Joining.FoundingRule =
                 !seeds.isFirst || configuration.isWitness

@@ -181,6 +181,13 @@ public final class Node {
         store.onCheck { before, after in
             after.clientsMax == before.clientsMax ? nil : descriptors.refusal(of: after)
         }
+        store.onCheck { [reachability = services.reachability] before, after in
+            let topology = reachability.current.topology
+            guard before.refusalOfPeers(in: topology) == nil else { return nil }
+            return after.refusalOfPeers(in: topology).map {
+                .conflict(name: "cluster-secret", reason: $0)
+            }
+        }
         let adopt: @Sendable (Configuration) -> Void = { configuration in
             log.configure(level: configuration.logLevel, format: configuration.logFormat)
             storage.setFreeBytesMin(UInt64(configuration.diskFloorBytes))

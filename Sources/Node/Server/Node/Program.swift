@@ -23,7 +23,7 @@ public enum Program {
             ProcessExit.now(status: 2)
         } catch let error as StartFailure {
             if error.isInterruption { Lifecycle.shared.exitBeforeServing() }
-            fail(error.description)
+            fail(error.description, status: error.isInSettings ? 2 : 1)
         } catch {
             fail("\(error)")
         }
@@ -34,8 +34,8 @@ public enum Program {
         StandardError.write("martlet: \(reason.printable)\n")
     }
 
-    private static func fail(_ reason: String) -> Never {
+    private static func fail(_ reason: String, status: Int32 = 1) -> Never {
         report(reason)
-        ProcessExit.now(status: 1)
+        ProcessExit.now(status: status)
     }
 }

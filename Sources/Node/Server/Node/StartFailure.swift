@@ -3,8 +3,12 @@ public struct StartFailure: Error, CustomStringConvertible {
     public let description: String
     /// Nothing is wrong: the node was asked to stop.
     private(set) var isInterruption = false
+    /// Another start with the same settings would fail too.
+    let isInSettings: Bool
 
-    init(_ description: String) { self.description = description }
+    init(_ description: String, isInSettings: Bool = false) {
+        (self.description, self.isInSettings) = (description, isInSettings)
+    }
 
     static var interruption: StartFailure {
         var failure = StartFailure("the node was asked to stop")

@@ -1,3 +1,5 @@
+internal import MartletAccessControl
+internal import MartletMembership
 internal import MartletPeerProtocol
 internal import MartletPlatform
 internal import MartletSettings
@@ -34,5 +36,26 @@ struct ClusterSecrets: Sendable {
         return key(of: welcome.code, over: transcript(.acceptor)).map {
             Cryptography.hmacSHA256(key: $0, message: transcript(.opener))
         }
+    }
+}
+
+extension Configuration {
+    /// Why this node must have no peers; nil if it may.
+    ///
+    /// A peer reads and writes everything. So the peer port must not be open to anyone whom the
+    /// client port would refuse. The password cannot serve as the secret: clients know it, and the
+    /// handshake lets anyone guess its key offline.
+    func refusalOfPeers(users: UserRecords) -> String? {
+        // With a CA of its own, the cluster tells nodes from strangers by their certificates.
+        let needsCertificate = tls == .yes && tlsClientAuthentication == .yes && tlsCAFile.isEmpty
+        guard !clusterSecret.isSet, password.isSet || needsCertificate || !users.admitsAnyone
+        else { return nil }
+        return "clients must authenticate, so nodes must too: give every node the same "
+            + "'cluster-secret', such as the output of 'openssl rand -hex 32'"
+    }
+
+    /// The same for a member of this cluster, which needs no peers while it is alone.
+    func refusalOfPeers(in topology: Topology) -> String? {
+        topology.activeMembers.count > 1 ? refusalOfPeers(users: topology.users) : nil
     }
 }

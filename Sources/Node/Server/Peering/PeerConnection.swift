@@ -246,6 +246,9 @@ final class PeerConnection: StreamHandler {
             }
             return reject(PeerHandshake.refusal(ofVersion: version), stream)
         }
+        if let reason = services.configuration.current.refusalOfPeers(users: host.topology.users) {
+            return reject(reason, stream)
+        }
         levels = PeerLevels.named(in: hello.nonce)
         if hello.purpose == .join || hello.clusterID == host.topology.clusterID,
             let reason = host.topology.featureLevel.refusal(ofNodeSupporting: levels)

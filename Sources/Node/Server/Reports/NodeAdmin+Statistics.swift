@@ -3,6 +3,7 @@ internal import MartletEngine
 internal import MartletEssentials
 internal import MartletMembership
 internal import MartletPlatform
+internal import MartletSettings
 
 extension NodeAdmin {
     /// A member needs a round trip, a pass of each of its loops and a turn on a worker thread.
@@ -25,10 +26,12 @@ extension NodeAdmin {
         let own = NodeStatistics(
             services, number: number, readings, nowNs: SystemClock.monotonicNs())
         let responses = latch.wait(timeoutMs: timeoutMs + Self.loopTimeoutMs) ?? [:]
+        let passwords = PasswordComparison(services.configuration.current)
         let statistics = StatisticsReport(
             nodes: state.topology.members.map { member in
                 // A response that cannot be parsed is reported as none.
                 let received = responses[member.number].flatMap { try? JSON(parsing: $0) }
+                    .map(passwords.judged)
                 return (Int(member.number.rawValue), member.number == number ? own.json : received)
             })
         return (statistics, readings)

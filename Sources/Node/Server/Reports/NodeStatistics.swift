@@ -167,7 +167,8 @@ extension NodeServices {
             // If the workers are overloaded there is no response, and the report says so.
             _ = self.workers.submit {
                 let statistics = NodeStatistics(self, number: number, readings, nowNs: nowNs)
-                let json = Array(statistics.json.text.utf8)
+                let passwords = PasswordComparison(self.configuration.current)
+                let json = Array(passwords.signed(statistics.json).text.utf8)
                 self.run(on: origin) { done(json) }
             }
         }
