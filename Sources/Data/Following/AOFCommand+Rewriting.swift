@@ -26,6 +26,17 @@ extension AOFCommand {
         arguments = CommandTable.canonical(arguments)
         removeDeduplicationOption()
         removeLimitOfExactTrim()
+        removeIdleTime()
+    }
+
+    /// The cluster refuses to backdate a key's last use, which no other write of the source carries.
+    private mutating func removeIdleTime() {
+        guard name.hasPrefix("restore"),
+            let index = arguments.indices.dropFirst(4).dropLast().first(where: {
+                keyword(at: $0) == "idletime"
+            })
+        else { return }
+        arguments.removeSubrange(index...index + 1)
     }
 
     /// Redis logs an approximate trim as an exact one, but keeps its `LIMIT`. It ignores that

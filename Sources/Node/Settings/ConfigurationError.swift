@@ -49,6 +49,7 @@ public enum ConfigurationError: Error, Equatable, CustomStringConvertible {
         case .needsRestart(let name): "'\(name)' cannot be changed while the server runs"
         case .readOnly(let name):
             "'\(name)' exists only for Redis compatibility and cannot be changed"
+                + (RedisDirective.alternative(to: name).map { ": \($0)" } ?? "")
         case .repeated(let name): "'\(name)' is given more than once"
         case .conflict(_, let reason): reason
         case .malformed(let reason), .file(let reason): reason

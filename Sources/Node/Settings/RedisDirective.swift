@@ -90,6 +90,12 @@ extension RedisDirective {
         return RedisSetting.named(name)?.accepts(text, in: .defaults) ?? false
     }
 
+    /// What to do instead of `CONFIG SET`; nil if Martlet has nothing like it.
+    static func alternative(to name: String) -> String? {
+        named(name).map { "use '\($0.setting)'" }
+            ?? advice(for: name).flatMap { $0 == "remove it" ? nil : $0 }
+    }
+
     /// What to do instead; nil if the name is not known to be Redis'.
     static func advice(for name: String) -> String? {
         let name = name.lowercased()
@@ -114,6 +120,8 @@ extension RedisDirective {
         "cluster-node-timeout": "see 'probe-period-ms'",
         "cluster-config-file": "the topology is kept in 'data-dir'",
         "repl-* replica-* slave-*": "see 'n', 'r' and 'w' for replication",
+        "lua-time-limit busy-reply-threshold":
+            "no script makes a node busy; 'script-time-limit-ms' aborts a long one",
         "io-threads*": "use 'shards'",
         "client-output-buffer-limit": "use 'client-output-limit'",
         "logfile syslog-*": "logs go to the standard error; see 'log-level' and 'log-format'",

@@ -18,7 +18,7 @@ struct RedisSetting: Sendable {
         },
         RedisSetting(name: "busy-reply-threshold") { "\($0.scriptTimeLimitMs)" },
         RedisSetting(name: "client-output-buffer-limit") {
-            "normal \($0.clientOutputBytesMax) 0 0 slave 0 0 0 pubsub 0 0 0"
+            "normal \($0.clientOutputBytesMax) 0 0 slave 0 0 0 pubsub \($0.clientOutputBytesMax) 0 0"
         },
         RedisSetting(name: "client-query-buffer-limit") { "\($0.commandBytesMax)" },
         RedisSetting(name: "cluster-enabled") { $0.isClusterMode ? "yes" : "no" },
@@ -65,19 +65,8 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "zset-max-ziplist-value") { _ in "64" },
     ]
 
-    /// Whether it tunes how Redis encodes a data type in memory, which has no counterpart here.
-    private var isEncoding: Bool {
-        ["hash-", "hll-", "list-", "set-", "stream-", "zset-"].contains { name.hasPrefix($0) }
-    }
-
-    /// Whether it says when Redis starts to reply `BUSY`, which Martlet never does.
-    private var isBusyThreshold: Bool { name == "busy-reply-threshold" || name == "lua-time-limit" }
-
-    /// Whether `CONFIG SET` accepts `text`, which changes nothing: the current value in whatever
-    /// notation, or any number for an encoding setting or the `BUSY` threshold.
+    /// Whether `text` is the current value, in whatever notation.
     func accepts(_ text: String, in configuration: Configuration) -> Bool {
-        if isBusyThreshold, UInt(text) != nil { return true }
-        if isEncoding, Int(text) != nil || ByteSize(0...Int.max).parse(text) != nil { return true }
         func words(_ text: String) -> [String] {
             text.split(separator: " ").map { word in
                 ByteSize(0...Int.max).parse(String(word)).map { "\($0)" } ?? word.lowercased()

@@ -42,16 +42,15 @@ extension Setting {
             """),
         Setting(
             .clients, "value-max", \.valueBytesMax,
-            ByteSize(1 << 10...128 << 20, toleratedMax: 512 << 20), default: "16mb",
+            ByteSize(1 << 10...128 << 20), default: "16mb",
             isChangeable: true, agreement: .same,
             "maximum size of a value",
             """
             Larger values are rejected. A value is written, replicated and read as a whole, so a
             large one delays other requests on its shard: about 10 ms for 16mb. Repair never rejects
             a value for its size, and the siblings of a key travel in one peer frame, which sets the
-            upper limit. A setting of up to 512mb is accepted with a warning and treated as 128mb.
-            It also limits each element of a collection. A string that is edited in place can grow
-            to 512mb, unless this is below 16mb.
+            upper limit. It also limits each element of a collection. A string that is edited in
+            place can grow to 512mb, unless this is below 16mb.
             """),
         Setting(
             .clients, "collection-max", \.collectionBytesMax, ByteSize(1 << 10...1 << 40),

@@ -128,13 +128,8 @@ struct PowerOfTwo: SettingType {
 /// Case does not matter.
 struct ByteSize: SettingType {
     let range: ClosedRange<Int>
-    /// Values above the range and up to this one are lowered to the range at the start.
-    private let toleratedMax: Int
 
-    init(_ range: ClosedRange<Int>, toleratedMax: Int = 0) {
-        self.range = range
-        self.toleratedMax = toleratedMax
-    }
+    init(_ range: ClosedRange<Int>) { self.range = range }
 
     let placeholder = "BYTES"
     let hasUnits = true
@@ -154,12 +149,6 @@ struct ByteSize: SettingType {
             let (bytes, isExact) = quantity.times(unit.bytes), isExact || unit.bytes > 1
         else { return nil }
         return range.contains(bytes) ? bytes : nil
-    }
-
-    func tolerate(_ text: String) -> (value: Int, warning: String)? {
-        let limit = range.upperBound
-        guard let bytes = ByteSize(0...toleratedMax).parse(text), bytes > limit else { return nil }
-        return (limit, "is \(format(bytes)), but the limit in effect is \(format(limit))")
     }
 
     func format(_ value: Int) -> String {

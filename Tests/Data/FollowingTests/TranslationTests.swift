@@ -6,6 +6,7 @@ import Testing
         ("EXPIRE k 2", "PEXPIREAT k 7000"), ("PSETEX k 2 v", "SET k v PXAT 5002"),
         ("SET k EX NX EX 1", "SET k EX NX PXAT 6000"), ("SET k v PXAT 1", "SET k v PXAT 1"),
         ("RESTORE k 5 p", "RESTORE k 5005 p ABSTTL"), ("RESTORE k 0 p", "RESTORE k 0 p"),
+        ("RESTORE k 0 p IDLETIME 9 REPLACE", "RESTORE k 0 p REPLACE"),
         ("XTRIM k MAXLEN = 5 LIMIT 100", "XTRIM k MAXLEN = 5"),
         ("XADD k IDMP p * MAXLEN = 3 LIMIT 9 5-0 IDMP v", "XADD k MAXLEN = 3 5-0 IDMP v"),
         ("XADD k NOMKSTREAM MINID 2 IDMPAUTO p 5-0 f v", "XADD k NOMKSTREAM MINID 2 5-0 f v"),

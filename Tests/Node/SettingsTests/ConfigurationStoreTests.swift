@@ -69,7 +69,8 @@ import Testing
         #expect(complaint(store, ["frob": "1"]) == "unknown setting 'frob'")
         #expect(
             complaint(store, ["save": "60 1000"])
-                == "'save' exists only for Redis compatibility and cannot be changed")
+                == "'save' exists only for Redis compatibility and cannot be changed: every write "
+                + "is logged in 'data-dir'; see 'wal-sync' and 'martletctl backup'")
         #expect(complaint(store, ["save": "", "appendonly": "yes"]) == nil)
     }
 
@@ -77,6 +78,18 @@ import Testing
         let store = ConfigurationStore(Configuration())
         #expect(complaint(store, ["tcp-keepalive": "32767"]) == nil)
         #expect(complaint(store, ["tcp-keepalive": "40000"])?.contains("32767") == true)
+    }
+
+    @Test(arguments: [
+        ("lua-time-limit", "'script-time-limit-ms'"),
+        ("busy-reply-threshold", "'script-time-limit-ms'"),
+        ("stream-node-max-entries", "cannot be changed"), ("proto-max-bulk-len", "use 'value-max'"),
+        ("zset-max-ziplist-entries", "cannot be changed"),
+    ])
+    func `a Redis setting takes only the value that it has`(name: String, reason: String) {
+        let store = ConfigurationStore(Configuration())
+        #expect(complaint(store, [name: "77"])?.contains(reason) == true)
+        #expect(complaint(store, [name: store.get([name])[0].value]) == nil)
     }
 
     @Test func `a password can be set and is not shown`() {

@@ -136,7 +136,6 @@ import Testing
 
     @Test func `values that started the first release still start a node`() throws {
         let text = """
-            value-max 512mb
             command-max 600mb
             client-output-limit 600mb
             client-memory 1gb
@@ -146,15 +145,12 @@ import Testing
             """
         let folder = try Folder(["a": text])
         let store = try folder.start(["@/a"])
-        #expect(store.current.valueBytesMax == 128 << 20)
         #expect(store.current.clusterSecret == Secret("key\t "))
         #expect(store.current.password == Secret("word "))
-        #expect(store.warnings.count == 2)
-        #expect(store.warnings.last == "'value-max' is 512mb, but the limit in effect is 128mb")
+        #expect(store.warnings.count == 1)
         try store.rewrite()
         #expect(try folder.text("a") == text)
-        #expect(throws: ConfigurationError.self) { try store.set([("value-max", "512mb")]) }
-        #expect(folder.complaint(["@/a", "--value-max", "513mb"]) != nil)
+        #expect(folder.complaint(["@/a", "--value-max", "512mb"])?.contains("128mb") == true)
     }
 
     @Test func `memory that does not fit a limit is reported`() {

@@ -111,6 +111,9 @@ enum DumpCommands {
             }
             index += 1
         }
+        guard idleTime <= 0 else {
+            throw CommandFailure("ERR IDLETIME must be 0: a restored key counts as just written")
+        }
         return request
     }
 

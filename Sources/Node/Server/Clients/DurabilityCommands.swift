@@ -29,8 +29,8 @@ struct DurabilityCommands: NodeCommandHandler {
 
     private func save(replying success: Reply) {
         let sequence = deferReply()
-        NodeRequest.sync.serve(on: desk, node) { reply in
-            guard reply == .ok else { return complete(sequence, reply) }
+        NodeRequest.sync.broadcast(from: desk, node) { replies in
+            if let error = replies.first(where: \.isError) { return complete(sequence, error) }
             node.lastSaveSeconds.store(SystemClock.wallMs() / 1000, ordering: .relaxed)
             complete(sequence, success)
         }
