@@ -70,6 +70,7 @@ extension TopologyChange {
     public var requiredLevel: FeatureLevel {
         switch self {
         case .setBound(let update) where update.inherits: .seventh
+        case .pause: .seventh
         case .retireIndex, .setAtomicity, .setKeyspace(_, _, _, _, .available, _),
             .setKeyspace(_, _, _, _, .majority, _):
             .sixth

@@ -74,6 +74,7 @@ extension Topology {
         case .createIndex(let definition): try next.indexes.create(definition)
         case .dropIndexes(let ids): next.indexes.drop(ids)
         case .retireIndex(let id, let token): next.indexes.retire(id, token: token)
+        case .pause(let deadlines): next.usedPause = pause.applying(deadlines)
         }
         try next.reviewBounds()
         try next.noteModes(since: self)

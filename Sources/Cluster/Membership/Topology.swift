@@ -59,6 +59,8 @@ public struct Topology: Hashable, Sendable {
     /// Nil until the cluster has had a change policy.
     public internal(set) var changeStream: ChangeStream?
     public internal(set) var indexes = Indexes()
+    /// Nil until clients have been paused.
+    var usedPause: PauseDeadlines?
 
     /// The topology of a new cluster of one.
     ///
@@ -99,8 +101,8 @@ public struct Topology: Hashable, Sendable {
         let regions = next.regions
         next.set(before.sections)
         next.regions = regions
-        // The follower writes to the other cluster.
-        next.usedFollower = nil
+        // The follower and the paused clients are the other cluster's.
+        (next.usedFollower, next.usedPause) = (nil, nil)
         let first = Member(number: before.nextNumber, description: member)
         next.members = [first]
         next.nextNumber = NodeNumber(rawValue: first.number.rawValue + 1)
@@ -139,6 +141,8 @@ public struct Topology: Hashable, Sendable {
 
     /// The members that take part.
     public var activeMembers: [Member] { members.filter { !$0.isLost } }
+
+    public var pause: PauseDeadlines { usedPause ?? .lifted }
 
     public var partitioning: Partitioning { placement.partitioning }
 

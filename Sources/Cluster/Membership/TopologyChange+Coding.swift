@@ -32,6 +32,7 @@ internal import MartletPlacement
 //     26 drop indexes    count (varint), IDs (4 each, big-endian)
 //     27 set atomicity   its code (1): see Keyspaces+Coding.swift
 //     28 retire index    ID (4), token (8), both big-endian
+//     29 pause           deadlines (see PauseDeadlines.swift)
 
 extension TopologyChange {
     static let version: UInt8 = 1
@@ -64,6 +65,7 @@ extension TopologyChange {
         case dropIndexes = 26
         case setAtomicity = 27
         case retireIndex = 28
+        case pause = 29
     }
 
     public func encode(into bytes: inout [UInt8]) {
@@ -143,6 +145,9 @@ extension TopologyChange {
             bytes.append(Kind.retireIndex.rawValue)
             bytes.appendBigEndian(id)
             bytes.appendBigEndian(token)
+        case .pause(let deadlines):
+            bytes.append(Kind.pause.rawValue)
+            deadlines.encode(into: &bytes)
         case .setUser(let update):
             bytes.append(Kind.setUser.rawValue)
             update.encode(into: &bytes)
@@ -215,6 +220,7 @@ extension TopologyChange {
             self = .dropIndexes(ids)
         case .retireIndex:
             self = .retireIndex(try reader.readBigEndian(), token: try reader.readBigEndian())
+        case .pause: self = .pause(try PauseDeadlines(from: &reader))
         case .setUser: self = .setUser(try UserUpdate(from: &reader))
         case .deleteUsers:
             var names: [[UInt8]] = []

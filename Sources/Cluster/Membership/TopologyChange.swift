@@ -54,6 +54,8 @@ public enum TopologyChange: Hashable, Sendable {
     case dropIndexes([UInt32])
     /// Hides an index, and drops it a little later: see `Indexes`.
     case retireIndex(UInt32, token: UInt64)
+    /// Extends or lifts `Topology.pause`.
+    case pause(PauseDeadlines)
 
     /// Members that one change may forget: more than a cluster has voters.
     public static let forgottenMax = 64
@@ -67,7 +69,7 @@ public enum TopologyChange: Hashable, Sendable {
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer,
             .finalize, .setUser, .deleteUsers, .setDatabase, .setBound, .startFollowing,
             .stopFollowing, .setChangePolicy, .createIndex, .dropIndexes, .retireIndex,
-            .setAtomicity:
+            .setAtomicity, .pause:
             false
         }
     }
@@ -76,7 +78,7 @@ public enum TopologyChange: Hashable, Sendable {
     var awaitsReachableMembers: Bool {
         switch self {
         case .setUser, .deleteUsers, .setChangePolicy, .startFollowing, .stopFollowing,
-            .createIndex, .dropIndexes, .retireIndex, .setAtomicity:
+            .createIndex, .dropIndexes, .retireIndex, .setAtomicity, .pause:
             true
         case .join, .updateAddresses, .flush, .leave, .forget, .weigh, .rezone, .replace, .split,
             .replicate, .steer, .setKeyspace, .unsetKeyspace, .region, .setDatabase, .setBound,
@@ -116,7 +118,7 @@ extension Topology {
             keyspaces.policy(of: prefix)?.n != keyspaces(after: change).policy(of: prefix)?.n
         case .updateAddresses, .flush, .steer, .finalize, .setUser, .deleteUsers, .setDatabase,
             .setBound, .startFollowing, .stopFollowing, .setChangePolicy, .createIndex,
-            .dropIndexes, .retireIndex, .setAtomicity:
+            .dropIndexes, .retireIndex, .setAtomicity, .pause:
             false
         }
     }

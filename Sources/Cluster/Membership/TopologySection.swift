@@ -14,6 +14,7 @@ internal import MartletEssentials
 //     7 change stream    see ChangeStream.swift
 //     8 indexes          see Indexes.swift
 //     9 atomicity        its code (1): see Keyspaces+Coding.swift
+//     10 pause           see PauseDeadlines.swift
 //
 // A field whose section is absent has its default value in a topology, and is unchanged by a step.
 // An unknown tag is an error: a node that ignored it would drop the field from its next snapshot.
@@ -32,6 +33,7 @@ enum TopologySection: Hashable, Sendable {
     case changeStream(ChangeStream)
     case indexes(Indexes)
     case atomicity(Keyspace.Atomicity)
+    case pause(PauseDeadlines)
 
     private var tag: UInt8 {
         switch self {
@@ -44,6 +46,7 @@ enum TopologySection: Hashable, Sendable {
         case .changeStream: 7
         case .indexes: 8
         case .atomicity: 9
+        case .pause: 10
         }
     }
 
@@ -58,6 +61,7 @@ enum TopologySection: Hashable, Sendable {
         case .changeStream(let stream): stream.encode(into: &bytes)
         case .indexes(let indexes): indexes.encode(into: &bytes)
         case .atomicity(let atomicity): bytes.append(atomicity.code)
+        case .pause(let deadlines): deadlines.encode(into: &bytes)
         }
     }
 
@@ -77,6 +81,7 @@ enum TopologySection: Hashable, Sendable {
         case 7: self = .changeStream(try ChangeStream(from: &reader))
         case 8: self = .indexes(try Indexes(from: &reader))
         case 9: self = .atomicity(try Keyspace.Atomicity(from: &reader))
+        case 10: self = .pause(try PauseDeadlines(from: &reader))
         default: throw .invalid("topology section \(tag)")
         }
     }
@@ -112,10 +117,12 @@ extension Topology {
         let bounds: [TopologySection] = usedBounds.map { [.bounds($0)] } ?? []
         let atomicity: [TopologySection] = featureLevel >= .sixth ? [.atomicity(atomicity)] : []
         let changes: [TopologySection] = changeStream.map { [.changeStream($0)] } ?? []
-        return [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
+        let pause: [TopologySection] = usedPause.map { [.pause($0)] } ?? []
+        let earlier: [TopologySection] =
+            [.featureLevel(featureLevel)] + (users == UserRecords() ? [] : [.users(users)])
             + (linearizable.isUsed ? [.linearizable(linearizable)] : []) + bounds + regionsSection
             + followerSections + changes + (indexes.lastID == 0 ? [] : [.indexes(indexes)])
-            + atomicity
+        return earlier + atomicity + pause
     }
 
     private var regionsSection: [TopologySection] {
@@ -141,6 +148,7 @@ extension Topology {
             case .changeStream(let stream): changeStream = stream
             case .indexes(let all): indexes = all
             case .atomicity(let new): atomicity = new
+            case .pause(let deadlines): usedPause = deadlines
             }
         }
     }

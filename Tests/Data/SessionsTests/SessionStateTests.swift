@@ -1,5 +1,7 @@
 import MartletCommands
+import MartletPlacement
 import MartletRESP
+import MartletRecords
 import Testing
 
 @testable import MartletSessions
@@ -181,6 +183,39 @@ import Testing
             #expect(node.requestedKeys.isEmpty)
             node.send(["CLIENT UNPAUSE"], from: admin)
             #expect(node.requestedKeys == ["b", "c"])
+        }
+    }
+
+    @Test func `a pause is confirmed only once earlier writes have ended`() throws {
+        try SessionHarness.run { node in
+            let (admin, writer, reader, waiter) = (
+                node.connect(), node.connect(), node.connect(), node.connect()
+            )
+            node.send(["BLPOP q 0"], from: waiter)
+            try node.notify(.joined(mayTry: true), "q")
+            try node.answer("q", .nullArray)
+            node.send(["SET a 1"], from: writer)
+            node.send(["GET b"], from: reader)
+            node.send(["CLIENT PAUSE 600000 WRITE"], from: admin)
+            #expect(admin.stream.takeLines().isEmpty && !node.desk.pause.isSettled(except: 0))
+            try node.answer("a", .ok)
+            #expect(node.desk.pause.isSettled(except: 0))
+        }
+    }
+
+    @Test func `a pause holds the writes of jobs, and of a block that ends during a drain`() throws
+    {
+        try SessionHarness.run { node in
+            let (admin, client) = (node.connect(), node.connect())
+            node.send(["MULTI", "SET a 1"], from: client)
+            node.send(["CLIENT PAUSE 600000 WRITE"], from: admin)
+            var codes: [String?] = []
+            let deletion = (key: ObjectKey(Array("k".utf8), in: .zero), operation: Operation("DEL"))
+            node.desk.run([deletion]) { codes = $0.map(\.errorLine?.code) }
+            #expect(codes == ["TRYAGAIN"])
+            node.desk.beginDrain()
+            node.send(["EXEC"], from: client)
+            #expect(node.requestedKeys.isEmpty && !client.session.state.isOpen)
         }
     }
 

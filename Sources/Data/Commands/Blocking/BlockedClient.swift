@@ -49,6 +49,9 @@ public struct BlockedClient: Sendable {
         (phase, self.failsFast) = (.joining(missing: keyCount), failsFast)
     }
 
+    /// Whether no attempt is in flight, and none starts without a turn or a retry.
+    public var isIdle: Bool { phase == .waiting }
+
     public mutating func noteJoined(_ key: Int, mayTry: Bool) -> [Action] {
         guard case .joining(let missing) = phase else { fatalError("a key was joined twice") }
         if mayTry { admitted.append(key) }

@@ -121,7 +121,8 @@ enum ConnectionSpecs {
                     flags: [.admin, .noscript, .loading, .stale],
                     categories: [.admin, .slow, .dangerous, .connection],
                     complexity: "O(1)",
-                    summary: "Stop processing commands from clients for some time"),
+                    summary: "Stop processing commands from the clients of all nodes for some time",
+                    run: .sessionAlone),
                 CommandSpec(
                     "client|unpause", arity: 2, group: .connection, since: "6.2.0",
                     flags: [.admin, .noscript, .loading, .stale],

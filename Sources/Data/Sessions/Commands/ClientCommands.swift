@@ -20,8 +20,6 @@ struct ClientCommands: CommandHandler {
         .clientKill: { $0.killClients($1) },
         .clientNoEvict: { $0.setFlag($1[2]) { $0.info.isExemptFromEviction = $1 } },
         .clientNoTouch: { $0.setFlag($1[2]) { $0.consistency.leavesUseUnchanged = $1 } },
-        .clientPause: { $0.pauseClients($1) },
-        .clientUnpause: { group, _ in group.unpauseClients() },
         .clientUnblock: { $0.unblock($1) },
     ]
 
@@ -83,9 +81,25 @@ struct ClientCommands: CommandHandler {
         // The client that asks must still get its answer.
         let own = info.id
         if filter.matches(session) { session.closeAfterReply() }
+        guard !filter.isByUser else { return killOnAllNodes(arguments) }
         let isOld = arguments.count == 3
         answerGathered({ $0.sessions.close(filter, except: own) }) { _, counts in
             Self.killed(counts.reduce(0, +), isOld: isOld)
+        }
+    }
+
+    /// Users belong to the cluster, so whoever shuts one out means all of its connections.
+    private func killOnAllNodes(_ arguments: [[UInt8]]) {
+        let number = reserveReply()
+        let request = ClientRequest(action: .killMatching, id: info.id, arguments: arguments)
+        desk.askEveryMember(request.words) { [desk] counts, failure in
+            let error = failure.map {
+                Reply.error("ERR", .partlyDone, "the user may still be connected to \($0)")
+            }
+            let total = counts.reduce(Int64(0)) { sum, reply in
+                if case .integer(let count) = reply { sum + count } else { sum }
+            }
+            desk.sessions.complete(number, error ?? .integer(total))
         }
     }
 
@@ -114,31 +128,6 @@ struct ClientCommands: CommandHandler {
         let number = reserveReply()
         request.send(from: desk) { [desk] in desk.sessions.complete(number, $0) }
     }
-
-    // MARK: PAUSE
-
-    func pauseClients(_ arguments: [[UInt8]]) {
-        guard let ms = Int64(decimal: arguments[2]) else {
-            return answer(.error("ERR timeout is not an integer or out of range"))
-        }
-        guard ms >= 0 else { return answer(.error("ERR timeout is negative")) }
-        var kind = ClientPause.Kind.all
-        if arguments.count > 3 {
-            switch Keyword(arguments[3]) {
-            case "write" where arguments.count == 4: kind = .writes
-            case "all" where arguments.count == 4: kind = .all
-            default: return answer(.error("ERR PAUSE mode must be WRITE or ALL"))
-            }
-        }
-        let pauseMs = UInt64(min(ms, Self.pauseMsMax))
-        answerGathered({ [kind] in $0.pause(kind, ms: pauseMs) }) { _, _ in .ok }
-    }
-
-    private static let pauseMsMax: Int64 = 24 * 3_600_000
-
-    func unpauseClients() {
-        answerGathered({ $0.pause.end() }) { _, _ in .ok }
-    }
 }
 
 extension SessionTable {
@@ -153,16 +142,4 @@ extension SessionTable {
 extension ClientInfo {
     /// The command that came last, as CLIENT LIST writes it.
     var commandName: String { lastCommand?.description ?? "NULL" }
-}
-
-extension ClientDesk {
-    func pause(_ kind: ClientPause.Kind, ms: UInt64) {
-        guard ms > 0 else { return }
-        let untilNs = loop.now.monotonicNs + ms * 1_000_000
-        pause.begin(kind, untilNs: untilNs)
-        // One for all: clients may ask for any number of pauses.
-        let leftNs = pause.untilNs - min(pause.untilNs, loop.now.monotonicNs)
-        cancelPauseTimer?()
-        cancelPauseTimer = loop.schedule(afterMs: leftNs / 1_000_000 + 1) { [pause] in pause.end() }
-    }
 }

@@ -17,6 +17,9 @@ struct ClientFilter: Sendable {
     /// This client is passed over.
     private var skipped: Int64?
 
+    /// Whether it names a user, and no single client.
+    var isByUser: Bool { userID != nil && ids.isEmpty && address == nil }
+
     /// Reads `CLIENT LIST [TYPE type] [ID id…]`.
     init(listArguments arguments: [[UInt8]]) throws(CommandFailure) {
         guard arguments.count > 2 else { return }

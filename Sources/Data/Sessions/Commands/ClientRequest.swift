@@ -10,6 +10,8 @@ struct ClientRequest: Sendable {
     enum Action: String, Sendable {
         /// The arguments are a whole `CLIENT KILL`.
         case kill
+        /// The same for all clients that match. The ID is the sender's, and the response a count.
+        case killMatching
         /// With the error that is its argument, or else as by a timeout.
         case unblock
         /// A tracking client redirects to it. The response has its loop and its index.
@@ -25,12 +27,15 @@ struct ClientRequest: Sendable {
     let id: Int64
     var arguments: [[UInt8]] = []
 
+    var words: [[UInt8]] {
+        [Self.word, Array(action.rawValue.utf8), [UInt8](decimal: id)] + arguments
+    }
+
     /// Carries it out on the client's node.
     func send(from desk: ClientDesk, done: @escaping (Reply) -> Void) {
         guard let node = desk.otherNode(ofClient: id) else {
             return serve(on: desk, isRemote: false, done: done)
         }
-        let words = [Self.word, Array(action.rawValue.utf8), [UInt8](decimal: id)] + arguments
         desk.ask(node, words, timeoutMs: UInt64(desk.configuration.requestTimeoutMs)) {
             done(
                 $0
@@ -41,10 +46,20 @@ struct ClientRequest: Sendable {
 
     func serve(on desk: ClientDesk, isRemote: Bool, done: @escaping (Reply) -> Void) {
         let done = desk.resuming(done)
+        guard action != .killMatching else { return killMatching(on: desk, done: done) }
         desk.node.gather(origin: desk.index) { desk in
             client(on: desk).flatMap { apply(to: $0, isRemote: isRemote) }
         } done: { _, replies in
             done(replies.compactMap(\.self).first ?? .integer(0))
+        }
+    }
+
+    private func killMatching(on desk: ClientDesk, done: @escaping @Sendable (Reply) -> Void) {
+        // A node that does not know the user has none of its clients.
+        guard let filter = try? ClientFilter(killArguments: arguments, own: id, users: desk.users)
+        else { return done(.integer(0)) }
+        desk.node.gather(origin: desk.index, { $0.sessions.close(filter, except: id) }) {
+            done(.integer(Int64($1.reduce(0, +))))
         }
     }
 
@@ -60,7 +75,7 @@ struct ClientRequest: Sendable {
 
     private func apply(to session: ClientSession, isRemote: Bool) -> Reply? {
         switch action {
-        case .kill:
+        case .kill, .killMatching:
             let filter = try? ClientFilter(
                 killArguments: arguments, own: 0, users: session.desk.users)
             guard filter?.matches(session) == true else { return nil }

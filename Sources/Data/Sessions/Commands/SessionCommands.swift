@@ -22,6 +22,7 @@ enum SessionCommands {
         add(FollowingCommands.self)
         add(FunctionCommands.self)
         add(JobCommands.self)
+        add(PauseCommands.self)
         add(PubSubCommands.self)
         add(ScanCommands.self)
         add(ScriptCommands.self)

@@ -48,6 +48,8 @@ final class BlockedCommand {
     /// that gives up from then on must be noticed, or its element would be lost.
     var hasWaited: Bool { client.hasWaited || secondsBegun > 1 }
 
+    var isIdle: Bool { !hasBegun || client.isIdle }
+
     private var isOver: Bool { session.blocked !== self }
 
     /// Its turns then run out, and go to other nodes' clients.

@@ -158,7 +158,7 @@ extension ClientDesk {
     /// are refused too.
     public func beginDrain() {
         isDraining = true
-        pause.end()
+        pause.releaseWaiting()
         for session in sessions.all {
             session.blocked?.stop(with: ClientSession.drainRefusal)
             session.closeIfBetweenCommands()

@@ -229,6 +229,7 @@ public final class ClientSession {
     }
 
     private func waitForPause(_ id: CommandID, _ invocation: Invocation) {
+        guard !desk.isDraining else { return refuseForDrain() }
         let arguments = (0..<input.parser.argumentCount).map { input.parser.argument($0) }
         let command = SessionState.PausedCommand(
             invocation: invocation, id: id, arguments: ArgumentList(arguments))

@@ -225,6 +225,11 @@ struct PendingReplies {
     /// The command that was appended last, unless it is answered.
     var lastCommand: CommandID? { isEmpty ? nil : commands.last?.id }
 
+    /// The commands whose replies are not known yet.
+    var unanswered: [CommandID?] {
+        commands[head...].filter { if case .ready = $0.progress { false } else { true } }.map(\.id)
+    }
+
     /// The commands on several keys that are under way.
     var plans: [PlanProgress] {
         commands[head...].compactMap { command in

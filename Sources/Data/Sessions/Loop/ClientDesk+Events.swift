@@ -41,6 +41,7 @@ extension ClientDesk {
         _ operation: Operation, on key: ObjectKey, _ consistency: Consistency,
         done: @escaping (Reply) -> Void
     ) {
+        guard let done = admit([operation], done, refusal: Self.paused) else { return }
         ownRequests.start(operation, on: key, consistency, self, done: done)
     }
 
@@ -48,8 +49,29 @@ extension ClientDesk {
     public func run(
         _ commands: [(key: ObjectKey, operation: Operation)], done: @escaping ([Reply]) -> Void
     ) {
+        let refusal = commands.map { _ in Self.paused }
+        guard let done = admit(commands.map(\.operation), done, refusal: refusal) else { return }
         batches.send(
             commands.map { .init(key: $0.key, operation: $0.operation) }, for: .init(), done: done)
+    }
+
+    private static let paused = Reply.error("TRYAGAIN", .notDone, "CLIENT PAUSE holds all writes")
+
+    /// Refuses the node's own writes during `CLIENT PAUSE`, and otherwise counts them for the next
+    /// one. Returns what to call with the result, or nil after a refusal.
+    private func admit<Result>(
+        _ operations: [Operation], _ done: @escaping (Result) -> Void, refusal: Result
+    ) -> ((Result) -> Void)? {
+        guard operations.contains(where: { $0.kind != .read }) else { return done }
+        guard !pause.isRequested else {
+            done(refusal)
+            return nil
+        }
+        pause.ownWriteCount += 1
+        return { [pause] in
+            pause.ownWriteCount -= 1
+            done($0)
+        }
     }
 
     // MARK: Effects of the data plane

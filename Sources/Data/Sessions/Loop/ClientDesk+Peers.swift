@@ -62,6 +62,8 @@ extension ClientDesk {
             serve(request, done: done)
         } else if let request = CutRequest(words: words) {
             request.serve(on: self, done: done)
+        } else if let request = PauseRequest(words: words) {
+            request.serve(on: self, done: done)
         } else if let request = JournalRequest(words: words) {
             request.serve(on: self, done: done)
         } else if let renewal = LeaseRenewal(words: words) {
@@ -123,6 +125,33 @@ extension ClientDesk {
             }
         }
         if missing == 0 { done(result) }
+    }
+
+    /// Has every member serve a request, this one included, for a command that needs all of them.
+    ///
+    /// - Parameter waitMs: how long a member may take, besides `request-timeout-ms`.
+    /// - Parameter done: gets the responses that are no errors, and the first failure in words.
+    func askEveryMember(
+        _ words: [[UInt8]], waitMs: UInt64 = 0, done: @escaping ([Reply], String?) -> Void
+    ) {
+        let nodes = Set(host.topology.activeMembers.map(\.number) + [host.number]).sorted()
+        let timeoutMs = waitMs + UInt64(configuration.requestTimeoutMs)
+        var (replies, failures) = ([Reply](), [String]())
+        for node in nodes {
+            func note(_ reply: Reply?) {
+                if let reply, !reply.isError {
+                    replies.append(reply)
+                } else {
+                    failures.append("node \(node): \(reply?.errorLine?.message ?? "no response")")
+                }
+                if replies.count + failures.count == nodes.count { done(replies, failures.first) }
+            }
+            if node == host.number {
+                serve(words, from: node, done: note)
+            } else {
+                ask(node, words, timeoutMs: timeoutMs, done: note)
+            }
+        }
     }
 
     /// Returns a function that any thread calls once, and that has `done` called on this loop.

@@ -98,7 +98,6 @@ public final class ClientDesk {
     /// Nil while the node reaches enough members.
     var cut: NetworkCut?
     private var lastSlotMap: SlotMap?
-    var cancelPauseTimer: (() -> Void)?
 
     /// Call `follow` and `configure` next, and `open` before the first client.
     public init(
@@ -140,6 +139,7 @@ public final class ClientDesk {
         planner = RequestPlanner(topology, configuration)
         rulesGeneration += 1
         updateUsers()
+        pause.follow(self)
     }
 
     private func updateUsers() {
@@ -164,7 +164,7 @@ public final class ClientDesk {
         (longCommands, pause, scripts) = (LongCommands(), ClientPause(), ScriptDesk(self))
         barrier = WriteBarrier(self)
         (calls, ownRequests, resumptions, gatherings) = (PeerCalls(), OwnRequests(), [:], [:])
-        (monitors, subscribers, trackers, cancelPauseTimer) = ([], [:], [:], nil)
+        (monitors, subscribers, trackers) = ([], [:], [:])
     }
 
     /// The current one; nil outside cluster mode.

@@ -1,50 +1,114 @@
 internal import MartletCommands
+internal import MartletEssentials
+internal import MartletMembership
 internal import MartletRESP
 
-/// `CLIENT PAUSE`: until when clients' commands wait, and who waits.
-///
-/// It holds for this node: others go on. Confined to its loop.
+/// One loop's part in `CLIENT PAUSE`: until when its clients' commands wait, and who waits.
+/// Confined to its loop.
 final class ClientPause {
-    enum Kind: Sendable { case all, writes }
+    enum Kind: String, Sendable { case all, writes }
 
-    private(set) var untilNs: UInt64 = 0
-    private var kind = Kind.writes
-    private var waiting: [ClientSession] = []
+    static let durationMsMax: UInt64 = 24 * 3_600_000
 
-    /// The `WriteBarrier` holds writes in the same way, and neither ends the other's pause.
+    /// The writes of jobs and restores that are in flight.
+    var ownWriteCount = 0
+    /// The `WriteBarrier` holds writes in the same way, and the `TransactionJanitor` all commands.
+    /// None ends another's pause.
     var holdsForBackup = false { didSet { resumeIfOver() } }
+    var holdsForRecovery = false { didSet { resumeIfOver() } }
 
-    var isOn: Bool { untilNs > 0 || holdsForBackup }
+    private var deadlines = PauseDeadlines.lifted
+    private var untilNs: UInt64 = 0
+    private var kind = Kind.writes
+    private var cancelTimer: (() -> Void)?
+    private var waiting: [ClientSession] = []
+    /// The sessions whose writes from before the pause may still be in flight.
+    private var writers: [ClientSession] = []
 
-    /// As in Redis, the longer time holds where one is set already, and the stricter kind.
-    func begin(_ kind: Kind, untilNs: UInt64) {
-        self.kind = isOn && self.kind == .all ? .all : kind
-        self.untilNs = max(self.untilNs, untilNs)
+    /// Whether a client has asked for it.
+    var isRequested: Bool { untilNs > 0 }
+    var isOn: Bool { isRequested || holdsForBackup || holdsForRecovery }
+
+    /// Adopts the pause of the desk's topology.
+    func follow(_ desk: ClientDesk) {
+        let stored = desk.host.topology.pause
+        guard stored != deadlines else { return }
+        // A loop may skip the epoch that has lifted the previous pause.
+        if exchange(&deadlines, with: stored).applying(stored) != stored || stored == .lifted {
+            end()
+        }
+        let nowMs = desk.host.now.wallMs
+        extend(.all, ms: stored.allMs - min(stored.allMs, nowMs), on: desk)
+        extend(.writes, ms: stored.writesMs - min(stored.writesMs, nowMs), on: desk)
     }
 
-    /// Whether a command has to wait. What ends the pause must not.
+    /// As in Redis, the longer time holds where one is set already, and the stricter kind.
+    func extend(_ kind: Kind, ms: UInt64, on desk: ClientDesk) {
+        guard ms > 0 else { return }
+        if !isRequested {
+            writers = (desk.sessions.all + desk.sessions.lingering).filter(\.hasWritesInFlight)
+        }
+        if kind == .all { self.kind = .all }
+        let nowNs = desk.loop.now.monotonicNs
+        untilNs = max(untilNs, nowNs + min(ms, Self.durationMsMax) * 1_000_000)
+        // One for all: clients may ask for any number of pauses.
+        cancelTimer?()
+        cancelTimer = desk.loop.schedule(afterMs: (untilNs - nowNs) / 1_000_000 + 1) {
+            [weak self] in
+            self?.cancelTimer = nil
+            self?.end()
+        }
+    }
+
+    /// Whether the writes from before the pause have ended.
+    ///
+    /// - Parameter client: has asked for the pause, perhaps inside a block that writes.
+    func isSettled(except client: Int64) -> Bool {
+        writers.removeAll { !$0.hasWritesInFlight }
+        return ownWriteCount == 0 && writers.allSatisfy { $0.info.id == client }
+    }
+
+    /// Whether a command has to wait. What ends the pause must not, nor the login before that.
     ///
     /// - Parameter hasWrites: whether an `EXEC` or a script may write.
     func holds(_ command: CommandID, hasWrites: Bool) -> Bool {
-        guard isOn, command != .clientUnpause else { return false }
-        return kind == .all || hasWrites && (command == .exec || command.runsScript)
-            || command.publishes || CommandTable.spec(command).flags.contains(.write)
+        guard isOn, ![.clientUnpause, .auth, .hello].contains(command) else { return false }
+        return kind == .all || holdsForRecovery || command.mayWrite(runningWrites: hasWrites)
     }
 
     func add(_ session: ClientSession) { waiting.append(session) }
 
     func remove(_ session: ClientSession) { waiting.removeAll { $0 === session } }
 
-    /// Lets everybody go on.
-    func end() {
-        (untilNs, kind) = (0, .writes)
+    /// Ends the wait of each command. A draining node then refuses it.
+    func releaseWaiting() {
+        for session in exchange(&waiting, with: []) { session.endPause() }
+    }
+
+    private func end() {
+        cancelTimer.take()?()
+        (untilNs, kind, writers) = (0, .writes, [])
         resumeIfOver()
     }
 
-    private func resumeIfOver() {
-        guard !isOn else { return }
-        let due = waiting
-        waiting = []
-        for session in due { session.endPause() }
+    private func resumeIfOver() { if !isOn { releaseWaiting() } }
+}
+
+extension CommandID {
+    /// - Parameter runningWrites: whether what an `EXEC` or a script runs may write.
+    fileprivate func mayWrite(runningWrites: Bool) -> Bool {
+        let flags = CommandTable.spec(self).flags
+        return runningWrites && (self == .exec || runsScript) || publishes || flags.contains(.write)
+    }
+}
+
+extension ClientSession {
+    /// Whether a command that is past the pause may still write.
+    fileprivate var hasWritesInFlight: Bool {
+        guard !state.isGone else { return hasOrphans }
+        var commands = Array(pending.unanswered.dropLast(blocked?.isIdle == true ? 1 : 0))
+        if case .awaitingReplies(let id, _) = state { commands.append(id) }
+        return transaction.execution != nil
+            || commands.contains { $0?.mayWrite(runningWrites: true) == true }
     }
 }

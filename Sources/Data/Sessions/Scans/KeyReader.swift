@@ -146,8 +146,10 @@ public final class KeyReader {
         let deletion = Operation("DEL")
         var (left, error): (Int, Reply?) = (keys.count, nil)
         for key in keys {
-            desk.run(
-                deletion, on: ObjectKey(key, in: database), desk.rules.resolve(wanted, for: key)
+            // Part of a client's command, which `CLIENT PAUSE` waits for instead of refusing it.
+            desk.ownRequests.start(
+                deletion, on: ObjectKey(key, in: database), desk.rules.resolve(wanted, for: key),
+                desk
             ) {
                 if error == nil, $0.isError { error = $0 }
                 left -= 1

@@ -44,7 +44,6 @@ final class TransactionJanitor {
     private var sweepFailures: UInt64 = 0
     /// The requests that the sweep has to repeat; nil before its first attempt.
     private var sweepRest: [KeyRequest]?
-    private var holdsClients = false
 
     init(_ desk: ClientDesk, _ start: ClientDesk.ProcessStart) {
         self.desk = desk
@@ -54,8 +53,12 @@ final class TransactionJanitor {
         // In a larger cluster the other replicas have kept the locks, and one sweep is enough.
         let isAlone = desk.host.topology.activeMembers.count == 1
         guard start.wasUnclean, isAlone || desk.index == 0 else { return }
-        (sweepDueNs, holdsClients) = (0, isAlone)
-        if holdsClients { desk.pause(.all, ms: Self.sweepPauseMs) }
+        sweepDueNs = 0
+        guard isAlone else { return }
+        desk.pause.holdsForRecovery = true
+        desk.loop.after(ms: Self.sweepPauseMs) { [pause = desk.pause] in
+            pause.holdsForRecovery = false
+        }
     }
 
     var isIdle: Bool { recoveries.isEmpty && finished.isEmpty && sweepDueNs == nil }
@@ -127,9 +130,8 @@ final class TransactionJanitor {
     }
 
     func ticked() {
-        if holdsClients, sweepDueNs == nil, !recoveries.contains(where: \.isOwn) {
-            holdsClients = false
-            desk.pause.end()
+        if desk.pause.holdsForRecovery, sweepDueNs == nil, !recoveries.contains(where: \.isOwn) {
+            desk.pause.holdsForRecovery = false
         }
         guard !isIdle else { return }
         if sweepDueNs ?? .max <= nowNs { sweep() }

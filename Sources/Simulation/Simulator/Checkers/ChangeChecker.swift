@@ -65,7 +65,7 @@ final class ChangeChecker: Checker {
             case .join, .flush, .leave, .forget, .weigh, .rezone, .replace, .steer, .split,
                 .replicate, .finalize, .setUser, .deleteUsers, .setDatabase, .setBound,
                 .startFollowing, .stopFollowing, .region, .setChangePolicy, .createIndex,
-                .dropIndexes, .retireIndex, .setAtomicity:
+                .dropIndexes, .retireIndex, .setAtomicity, .pause:
                 break
             }
         }

@@ -131,7 +131,7 @@ final class SessionHarness: ClientHost {
     // MARK: ClientHost
 
     let number = NodeNumber(rawValue: 1)
-    let topology: Topology
+    private(set) var topology: Topology
     let isEpochConfirmed = true
     let clockDefect: String? = nil
     let queries: any QueryService = NoQueries()
@@ -177,7 +177,13 @@ final class SessionHarness: ClientHost {
     }
 
     func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void) {
-        done("the harness has no control plane")
+        do {
+            topology = try topology.applying(change, clusterIsEmpty: false)
+            desk.follow(desk.rules)
+            done(nil)
+        } catch {
+            done(error.description)
+        }
     }
 }
 

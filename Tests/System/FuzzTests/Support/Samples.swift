@@ -215,6 +215,7 @@ enum Samples {
             .rezone(UniqueID(high: 0xA, low: 1), zone: "b"), .steer(.abort, plan: 4),
             .replace(UniqueID(high: 0xA, low: 1), by: UniqueID(high: 0xA, low: 2)),
             .unsetKeyspace(prefix: [0]), .split(partitions: 256), .replicate(n: 2),
+            .pause(PauseDeadlines(writesMs: 9, allMs: 7)),
             .setUser(UserUpdate(name: [97], definition: [1, 0], base: 3)),
             .deleteUsers([[97], []]),
         ] + keyspaces
