@@ -1,4 +1,6 @@
 import MartletCommands
+import MartletEngineInterface
+import MartletMembership
 import MartletPlacement
 import MartletRESP
 import MartletRecords
@@ -198,6 +200,8 @@ import Testing
             node.send(["GET b"], from: reader)
             node.send(["CLIENT PAUSE 600000 WRITE"], from: admin)
             #expect(admin.stream.takeLines().isEmpty && !node.desk.pause.isSettled(except: 0))
+            // Its duration has not begun, so it cannot run out meanwhile.
+            #expect(node.desk.pause.isOn && node.topology.pause == .lifted)
             try node.answer("a", .ok)
             #expect(node.desk.pause.isSettled(except: 0))
         }

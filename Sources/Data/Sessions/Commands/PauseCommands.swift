@@ -4,10 +4,6 @@ internal import MartletMembership
 internal import MartletRESP
 
 /// `CLIENT PAUSE` and `CLIENT UNPAUSE`, which hold for the whole cluster.
-///
-/// A pause takes three steps. All members respond, so that an absent one fails the command before
-/// it has an effect. The pause is committed to the topology. Each member confirms that it has
-/// adopted the pause, and that its earlier writes have ended.
 struct PauseCommands: CommandHandler {
     let session: ClientSession
 
@@ -31,13 +27,24 @@ struct PauseCommands: CommandHandler {
         default: return answer(.error("ERR PAUSE mode must be WRITE or ALL"))
         }
         guard ms > 0 else { return answer(.ok) }
-        let (request, number) = (
-            PauseRequest(kind: kind, ms: UInt64(ms), client: info.id), reserveReply()
-        )
-        request.broadcast(from: desk) { [desk] failure in
-            guard let failure else { return Self.commit(request, on: desk, answering: number) }
-            desk.sessions.complete(
-                number, .error("ERR", .notDone, "cannot pause every member: \(failure)"))
+        let request = PauseRequest(step: .probe, kind: kind, ms: UInt64(ms), client: info.id)
+        Self.run(request, on: desk, answering: reserveReply())
+    }
+
+    /// Takes the request through its steps, each of which begins when all members have finished
+    /// the one before.
+    private static func run(_ request: PauseRequest, on desk: ClientDesk, answering number: UInt64)
+    {
+        desk.askEveryMember(request.words, waitMs: request.waitMs) { _, failure in
+            switch (request.step, failure) {
+            case (.probe, nil): run(request.at(.hold), on: desk, answering: number)
+            case (.hold, nil): commit(request, on: desk, answering: number)
+            case (_, nil): desk.sessions.complete(number, .ok)
+            case (.confirm, let failure?):
+                abandon(request, .partlyDone, because: failure, on: desk, answering: number)
+            case (_, let failure?):
+                abandon(request, .notDone, because: failure, on: desk, answering: number)
+            }
         }
     }
 
@@ -46,19 +53,25 @@ struct PauseCommands: CommandHandler {
     ) {
         let untilMs = desk.host.now.wallMs + request.ms
         let deadlines = PauseDeadlines(writesMs: untilMs, allMs: request.kind == .all ? untilMs : 0)
-        desk.change(.pause(deadlines), answering: number) { desk in
-            var request = request
-            request.epoch = desk.host.topology.epoch
-            request.broadcast(from: desk) { failure in
-                let error = failure.map {
-                    Reply.error(
-                        "ERR", .partlyDone,
-                        "the pause has begun but is not confirmed, so repeat it or send "
-                            + "CLIENT UNPAUSE: \($0)")
+        desk.host.propose(.pause(deadlines)) { [node = desk.node, loop = desk.index] failure in
+            node.onDesk(loop) { desk in
+                if let failure {
+                    return abandon(request, .unknown, because: failure, on: desk, answering: number)
                 }
-                desk.sessions.complete(number, error ?? .ok)
+                run(
+                    request.at(.confirm, epoch: desk.host.topology.epoch), on: desk,
+                    answering: number)
             }
         }
+    }
+
+    private static func abandon(
+        _ request: PauseRequest, _ outcome: ErrorOutcome, because failure: String,
+        on desk: ClientDesk, answering number: UInt64
+    ) {
+        if request.step != .probe { desk.askEveryMember(request.at(.release).words) { _, _ in } }
+        desk.sessions.complete(
+            number, .error("ERR", outcome, "cannot pause every member: \(failure)"))
     }
 
     private func unpause() {

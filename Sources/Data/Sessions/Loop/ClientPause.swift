@@ -9,6 +9,9 @@ final class ClientPause {
     enum Kind: String, Sendable { case all, writes }
 
     static let durationMsMax: UInt64 = 24 * 3_600_000
+    /// Covers the wait for earlier writes and the commit. A node that fails between the steps of
+    /// its `CLIENT PAUSE` holds the others for no longer.
+    private static let leaseMs: UInt64 = 15_000
 
     /// The writes of jobs and restores that are in flight.
     var ownWriteCount = 0
@@ -21,12 +24,14 @@ final class ClientPause {
     private var untilNs: UInt64 = 0
     private var kind = Kind.writes
     private var cancelTimer: (() -> Void)?
+    /// The pauses that are being set up, by the client that has asked.
+    private var leases: [Int64: (kind: Kind, cancelTimer: () -> Void)] = [:]
     private var waiting: [ClientSession] = []
     /// The sessions whose writes from before the pause may still be in flight.
     private var writers: [ClientSession] = []
 
     /// Whether a client has asked for it.
-    var isRequested: Bool { untilNs > 0 }
+    var isRequested: Bool { untilNs > 0 || !leases.isEmpty }
     var isOn: Bool { isRequested || holdsForBackup || holdsForRecovery }
 
     /// Adopts the pause of the desk's topology.
@@ -45,9 +50,7 @@ final class ClientPause {
     /// As in Redis, the longer time holds where one is set already, and the stricter kind.
     func extend(_ kind: Kind, ms: UInt64, on desk: ClientDesk) {
         guard ms > 0 else { return }
-        if !isRequested {
-            writers = (desk.sessions.all + desk.sessions.lingering).filter(\.hasWritesInFlight)
-        }
+        noteWriters(on: desk)
         if kind == .all { self.kind = .all }
         let nowNs = desk.loop.now.monotonicNs
         untilNs = max(untilNs, nowNs + min(ms, Self.durationMsMax) * 1_000_000)
@@ -58,6 +61,23 @@ final class ClientPause {
             self?.cancelTimer = nil
             self?.end()
         }
+    }
+
+    /// Holds commands until `endLease`, however short the pause that `client` has asked for.
+    func beginLease(_ kind: Kind, for client: Int64, on desk: ClientDesk) {
+        noteWriters(on: desk)
+        let cancelTimer = desk.loop.schedule(afterMs: Self.leaseMs) { [weak self] in
+            self?.leases[client] = nil
+            self?.resumeIfOver()
+        }
+        leases.updateValue((kind, cancelTimer), forKey: client)?.cancelTimer()
+    }
+
+    func hasLease(for client: Int64) -> Bool { leases[client] != nil }
+
+    func endLease(for client: Int64) {
+        leases.removeValue(forKey: client)?.cancelTimer()
+        resumeIfOver()
     }
 
     /// Whether the writes from before the pause have ended.
@@ -73,7 +93,8 @@ final class ClientPause {
     /// - Parameter hasWrites: whether an `EXEC` or a script may write.
     func holds(_ command: CommandID, hasWrites: Bool) -> Bool {
         guard isOn, ![.clientUnpause, .auth, .hello].contains(command) else { return false }
-        return kind == .all || holdsForRecovery || command.mayWrite(runningWrites: hasWrites)
+        return kind == .all || holdsForRecovery || leases.values.contains { $0.kind == .all }
+            || command.mayWrite(runningWrites: hasWrites)
     }
 
     func add(_ session: ClientSession) { waiting.append(session) }
@@ -85,13 +106,21 @@ final class ClientPause {
         for session in exchange(&waiting, with: []) { session.endPause() }
     }
 
+    private func noteWriters(on desk: ClientDesk) {
+        guard !isRequested else { return }
+        writers = (desk.sessions.all + desk.sessions.lingering).filter(\.hasWritesInFlight)
+    }
+
     private func end() {
         cancelTimer.take()?()
-        (untilNs, kind, writers) = (0, .writes, [])
+        (untilNs, kind) = (0, .writes)
         resumeIfOver()
     }
 
-    private func resumeIfOver() { if !isOn { releaseWaiting() } }
+    private func resumeIfOver() {
+        if !isRequested { writers = [] }
+        if !isOn { releaseWaiting() }
+    }
 }
 
 extension CommandID {
