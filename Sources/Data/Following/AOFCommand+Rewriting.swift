@@ -29,7 +29,7 @@ extension AOFCommand {
         removeIdleTime()
     }
 
-    /// The cluster refuses to backdate a key's last use, which no other write of the source carries.
+    /// The cluster refuses to backdate a key's last use.
     private mutating func removeIdleTime() {
         guard name.hasPrefix("restore"),
             let index = arguments.indices.dropFirst(4).dropLast().first(where: {

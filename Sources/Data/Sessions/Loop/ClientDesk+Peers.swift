@@ -134,7 +134,8 @@ extension ClientDesk {
     func askEveryMember(
         _ words: [[UInt8]], waitMs: UInt64 = 0, done: @escaping ([Reply], String?) -> Void
     ) {
-        let nodes = Set(host.topology.activeMembers.map(\.number) + [host.number]).sorted()
+        let others = host.topology.activeMembers.map(\.number).filter { $0 != host.number }
+        let nodes = others + [host.number]
         let timeoutMs = waitMs + UInt64(configuration.requestTimeoutMs)
         var (replies, failures) = ([Reply](), [String]())
         for node in nodes {

@@ -6,7 +6,7 @@ internal import MartletSettings
 /// Finds the members whose `password` differs from this node's.
 ///
 /// A member adds a MAC of its password to the statistics that it sends, under the cluster secret.
-/// The node that has asked replaces it by the verdict, so no report has anything to test a guess on.
+/// The node that has asked replaces it by the verdict, so no report helps to guess a password.
 struct PasswordComparison {
     private static let field = "password_mac"
 

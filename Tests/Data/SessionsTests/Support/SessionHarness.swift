@@ -177,12 +177,14 @@ final class SessionHarness: ClientHost {
     }
 
     func propose(_ change: TopologyChange, done: @escaping @Sendable (String?) -> Void) {
-        do {
-            topology = try topology.applying(change, clusterIsEmpty: false)
-            desk.follow(desk.rules)
-            done(nil)
-        } catch {
-            done(error.description)
+        services.onDesk(0) { [harness = loop.confine(self)] desk in
+            do throws(TopologyRefusal) {
+                harness().topology = try harness().topology.applying(change, clusterIsEmpty: false)
+                desk.follow(desk.rules)
+                done(nil)
+            } catch {
+                done(error.description)
+            }
         }
     }
 }
