@@ -55,6 +55,7 @@ extension ClusterScenarios.TLSScenarios {
             [
                 "tls": "yes", "tls-cert-file": files.path("node.crt"), "tls-key-file": key,
                 "tls-key-file-pass": "word", "tls-client-ca-file": others.path("ca.crt"),
+                "cluster-secret": "sesame",
             ])
         let client = try others.client(nodes) { $0.caFile = files.path("ca.crt") }
         #expect(call(client, "SET", "k", "v").contains("OK"))
