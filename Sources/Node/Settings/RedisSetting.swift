@@ -65,8 +65,14 @@ struct RedisSetting: Sendable {
         RedisSetting(name: "zset-max-ziplist-value") { _ in "64" },
     ]
 
-    /// Whether `text` is the current value, in whatever notation.
+    /// Whether it only tunes how Redis lays a data type out in memory, which has no counterpart.
+    private var isEncoding: Bool {
+        ["hash-", "hll-", "list-", "set-", "stream-", "zset-"].contains { name.hasPrefix($0) }
+    }
+
+    /// Whether `text` is the current value in whatever notation, or any number for an encoding.
     func accepts(_ text: String, in configuration: Configuration) -> Bool {
+        if isEncoding, Int(text) != nil || ByteSize(0...Int.max).parse(text) != nil { return true }
         func words(_ text: String) -> [String] {
             text.split(separator: " ").map { word in
                 ByteSize(0...Int.max).parse(String(word)).map { "\($0)" } ?? word.lowercased()

@@ -87,10 +87,10 @@ import Testing
                 == Consistency(r: 1, w: 3, pr: 0, pw: 1, dw: 0, timeoutMs: 1000))
     }
 
-    @Test func `policies of shorter prefixes do not add up`() throws {
+    @Test func `a keyspace inherits from the one that encloses it`() throws {
         #expect(
             try resolve("c:d:1")
-                == Consistency(r: 2, w: 2, pr: 0, pw: 0, dw: 2, timeoutMs: 1000))
+                == Consistency(r: 1, w: 3, pr: 0, pw: 1, dw: 2, timeoutMs: 1000))
     }
 
     @Test func `a connection goes before the keyspace, and a command before the connection`() throws

@@ -164,6 +164,7 @@ import Testing
                     "prefix": "\u{FFFD}a b", "prefix_hex": "ff612062", "r": 1, "w": "QUORUM",
                     "pr": nil, "pw": nil, "dw": nil, "n": nil,
                     "doubt": .string(doubt), "mode": nil, "atomicity": nil, "scope": nil,
+                    "inherits": [], "bound": nil,
                 ]
             ])
         let unset = ask("DELETE", "/v1/keyspaces?prefix=%FF", headers: jsonType, body: "{}")

@@ -111,7 +111,7 @@ import Testing
     @Test func `a member of the previous release blocks the finalization`() {
         let connected = ControlPlane.Event.connected(to: Self.leader, levels: .initial ... .lowest)
         let id = ProposalID(rawValue: 1)
-        let reason = "node 1 supports feature levels up to 5, not 6: upgrade it first"
+        let reason = "node 1 supports feature levels up to 5, not 7: upgrade it first"
         #expect(
             effects(of: connected, .proposed(id, .finalize(.highest)), on: log).last
                 == .refused(id, reason: reason))

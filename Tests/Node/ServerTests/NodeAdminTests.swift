@@ -157,7 +157,7 @@ extension ProcessTests {
             #expect(cached["keyspace"]?.string == "cache:")
             #expect(cached["quorums"] == ["r": 1, "w": 1, "pr": 0, "pw": 0, "dw": 0])
             let safe = try ports[2].get("/v1/explain?key=cache%3Asafe%3A1")
-            #expect(safe["quorums"] == ["r": 2, "w": 3, "pr": 0, "pw": 0, "dw": 0])
+            #expect(safe["quorums"] == ["r": 1, "w": 3, "pr": 0, "pw": 0, "dw": 0])
             let other = try ports[2].get("/v1/explain?key=cache")
             #expect(other["keyspace"] == .null)
 

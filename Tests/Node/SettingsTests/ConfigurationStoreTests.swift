@@ -83,8 +83,7 @@ import Testing
     @Test(arguments: [
         ("lua-time-limit", "'script-time-limit-ms'"),
         ("busy-reply-threshold", "'script-time-limit-ms'"),
-        ("stream-node-max-entries", "cannot be changed"), ("proto-max-bulk-len", "use 'value-max'"),
-        ("zset-max-ziplist-entries", "cannot be changed"),
+        ("hz", "cannot be changed"), ("proto-max-bulk-len", "use 'value-max'"),
     ])
     func `a Redis setting takes only the value that it has`(name: String, reason: String) {
         let store = ConfigurationStore(Configuration())

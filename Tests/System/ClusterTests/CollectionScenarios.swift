@@ -79,6 +79,14 @@ extension ClusterScenarios.CollectionScenarios {
         try expectState(at: Cluster(nodes: 1, ["restore": folder.path("all")])[0], r: "ALL")
     }
 
+    @Test func `Redis' encoding settings are accepted and change nothing`() throws {
+        let node = try Server.alone()
+        let name = "zset-max-ziplist-entries"
+        #expect(try node.call("CONFIG", "SET", name, "0", "list-compress-depth", "1") == .ok)
+        #expect(try node.call("CONFIG", "GET", name) == .array([.bulk(name), .bulk("128")]))
+        #expect(try node.call("CONFIG", "SET", name, "many").isError)
+    }
+
     @Test func `RESTORE refuses an idle time, which it would not keep`() throws {
         let node = try Server.alone()
         #expect(

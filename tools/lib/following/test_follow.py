@@ -358,7 +358,7 @@ class Mirroring(Migrating):
                 follower.expect(
                     command, lambda a=expected, b=follower: matches(a + "...", b.output))
                 continue
-            patience = PATIENCE if words[0] == "cutover" else []
+            patience = PATIENCE if words[0] == "cutover" and "--undo" not in words else []
             output = run(program, *words, *patience, status=3 if "--check" in words else 0)
             self.assertTrue(matches(expected, output), f"{command}\n{output}")
         follower.expect_exit(0)
@@ -700,8 +700,8 @@ class Providers(Disguised):
         self.facade.always(DENIED, "DUMP")
         self.refuse_to_follow("refused DUMP")
         del self.facade.answers["DUMP"]
-        self.facade.disguise(b"future", "string", payload(b"\0\1v", version=16))
-        self.refuse_to_follow(r"RDB version 16, type 0\): 'future'")
+        self.facade.disguise(b"future", "string", payload(b"\0\1v", version=18))
+        self.refuse_to_follow(r"RDB version 18, type 0\): 'future'")
 
 
 class Modules(Disguised):

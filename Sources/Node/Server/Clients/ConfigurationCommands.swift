@@ -81,6 +81,7 @@ struct ConfigurationCommands: NodeCommandHandler {
         case .unknown(let name, _):
             return "ERR Unknown option or number of arguments for CONFIG SET - '\(name)'"
         case .repeated: reason = "duplicate parameter"
+        case .readOnly("databases"): reason = "can't set immutable config"
         case .needsRestart, .readOnly, .redisOnly: reason = "can't set immutable config: \(error)"
         case .invalidValue, .conflict, .malformed, .file, .noFile, .at, .several:
             reason = error.description
