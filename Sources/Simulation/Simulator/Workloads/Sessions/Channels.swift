@@ -49,6 +49,8 @@ final class Channels: Routine {
     /// The payload of each is its index.
     private var messages: [Message] = []
     private var group: KeyGroup?
+    /// When the faults had ended.
+    private var finishNs: UInt64 = 0
 
     init(_ scene: Scene) {
         self.scene = scene
@@ -56,7 +58,19 @@ final class Channels: Routine {
         subscribers = current.map { _ in SessionClient(scene) }
     }
 
-    var isBusy: Bool { publishers.contains(where: \.isBusy) }
+    /// The run waits for a subscriber with a gap to be closed, or until that is overdue.
+    var isBusy: Bool {
+        guard !publishers.contains(where: \.isBusy) else { return true }
+        guard cluster.timeNs < finishNs + 2 * Self.reportNs + missedNs else { return false }
+        let open = zip(subscribers, current).compactMap { $0.isReady ? $1 : nil }
+        return messages.indices.contains { number in
+            missing(number).contains { one in open.contains { $0 === one } }
+        }
+    }
+
+    func finish(_ random: inout SeededRandom) {
+        finishNs = finishNs == 0 ? cluster.timeNs : finishNs
+    }
 
     func step(
         nowNs: UInt64, _ random: inout SeededRandom, addGroup: (inout SeededRandom) -> KeyGroup
@@ -88,17 +102,18 @@ final class Channels: Routine {
         if random.oneIn(100) { client.disconnect() }
         if !client.isReady, !client.isBusy { current[index] = nil }
         guard client.connect(&random), let node = client.node else { return }
-        if let subscription = current[index] {
-            let isRemoved = cluster.epochs.newest?.standing(of: cluster[node].number) == .removed
-            if !isRemoved { subscription.openNs = cluster.timeNs }
-            return
-        }
+        if let subscription = current[index] { return noteOpen(subscription) }
         let subscription = Subscription(node: node)
         current[index] = subscription
         client.subscribe(
             to: index == 0 ? "n*" : "news", by: index == 0 ? "PSUBSCRIBE" : "SUBSCRIBE",
             confirmed: { [unowned self] in subscription.confirmedNs = cluster.timeNs },
             { [unowned self] in receive($0, subscription) })
+    }
+
+    private func noteOpen(_ subscription: Subscription) {
+        let standing = cluster.epochs.newest?.standing(of: cluster[subscription.node].number)
+        if standing != .removed { subscription.openNs = cluster.timeNs }
     }
 
     private func audience(of publisher: SessionClient) -> [Subscription] {
@@ -129,6 +144,9 @@ final class Channels: Routine {
     }
 
     func check(with checker: inout GroupChecker) {
+        for case (let client, let subscription?) in zip(subscribers, current) where client.isReady {
+            noteOpen(subscription)
+        }
         for (number, message) in messages.enumerated() {
             let call = message.call
             if call.isNotDone {
@@ -138,7 +156,7 @@ final class Channels: Routine {
             guard call.isAcknowledged, let endNs = call.end?.ns else { continue }
             let dueNs = endNs + Self.deliveryNs
             call.isChecked = true
-            checkClosures(after: message, number, endNs: endNs, &checker)
+            checkClosures(after: number, endNs: endNs, &checker)
             for subscription in message.audience where dueNs < subscription.openNs {
                 let defect = defect(of: number, in: subscription.received)
                 let isCalm = scene.isCalm(
@@ -151,24 +169,36 @@ final class Channels: Routine {
         }
     }
 
-    private func checkClosures(
-        after message: Message, _ number: Int, endNs: UInt64, _ checker: inout GroupChecker
-    ) {
-        let node = message.call.node
-        guard message.life == Int(cluster[node].life),
-            let rules = cluster[node].process?.shards[0].rules
-        else { return }
-        let waitMs =
-            Int(rules.resolve(.init()).stallMs) + cluster.options.sessionSettings.requestTimeoutMs
-        for subscription in message.entitled where !subscription.received.contains("\(number)") {
+    /// After this time without a response, a node counts a message as missed.
+    private var missedNs: UInt64 {
+        let options = cluster.options
+        return UInt64(Int(options.consistency.stallMs) + options.sessionSettings.requestTimeoutMs)
+            * 1_000_000
+    }
+
+    /// The subscriptions that lack an acknowledged message, unless its node has restarted since.
+    private func missing(_ number: Int) -> [Subscription] {
+        let message = messages[number]
+        let node = cluster[message.call.node]
+        guard message.call.isAcknowledged, node.isRunning, message.life == Int(node.life) else {
+            return []
+        }
+        return message.entitled.filter { !$0.received.contains("\(number)") }
+    }
+
+    private func checkClosures(after number: Int, endNs: UInt64, _ checker: inout GroupChecker) {
+        let call = messages[number].call
+        for subscription in missing(number) {
             let calmNs = subscription.openNs - min(subscription.openNs, Self.reportNs)
-            guard calmNs > endNs + UInt64(waitMs) * 1_000_000,
-                scene.isCalm(
-                    during: calmNs...subscription.openNs, among: [node, subscription.node])
+            let nodes = [call.node, subscription.node]
+            // Frames are still reordered after the faults, which delays no report.
+            guard calmNs > endNs + missedNs,
+                calmNs > finishNs
+                    || scene.isCalm(during: calmNs...subscription.openNs, among: nodes)
             else { continue }
             checker.check(
                 .messagesArrive, holds: false, unless: nil,
-                "\(message.call.text) was missed by a subscriber that is still connected")
+                "\(call.text) was missed by a subscriber that is still connected")
         }
     }
 
