@@ -125,8 +125,10 @@ import Testing
             "blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax", "command|getkeys",
             "command|getkeysandflags", "cluster|regionslots", "client|pipeline-order",
         ]
-        let ownSubcommands = ["unblock", "tracking", "trackinginfo", "caching", "getredir", "pause"]
-            .map { "client|" + $0 }
+        let ownSubcommands = [
+            "unblock", "tracking", "trackinginfo", "caching", "getredir", "pause",
+        ]
+        .map { "client|" + $0 }
         for name in names where !newer.contains(name) {
             for command in ["COMMAND INFO \(name)", "COMMAND DOCS \(name)"] {
                 let id = CommandID(

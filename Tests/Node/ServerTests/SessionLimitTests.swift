@@ -152,7 +152,10 @@ extension ProcessTests {
             }
             #expect(try eventually { try Self.figure("evicted_clients", small) > 10 })
             // Nobody says anything meanwhile, but the one that asks.
-            #expect(try eventually { try Self.figure("mem_clients_normal", small) <= 64 << 20 })
+            #expect(
+                try eventually(withinSeconds: 60) {
+                    try Self.figure("mem_clients_normal", small) <= 64 << 20
+                })
             #expect(try small.run("PING") == .simple("PONG"))
         }
 

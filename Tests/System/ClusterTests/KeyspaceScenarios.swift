@@ -55,6 +55,8 @@ extension ClusterScenarios.KeyspaceScenarios {
         }
         #expect(try client.call("GET", "key") == .bulk("1"))
         #expect(try !client.call("CONSISTENCY", "W", "3").isError)
+        #expect(try client.call("SET", "key", "2") == .ok)
+        #expect(try client.call("WAIT", "2", "0") == .integer(2))
         #expect(try client.call("SET", "two:1", "1").isError("ERR"))
         #expect(try client.call("GET", "two:1") == .null)
         #expect(try client.call("DCALL", "W", "1", "DO", "SET", "key", "3") == .ok)

@@ -176,9 +176,11 @@ public struct ConsistencyRules: Sendable {
         .filter { $0.needed > 0 }
     }
 
-    /// The fewest replicas that hold a write which was acknowledged under `wanted`, for any key.
-    public func replicasOfWrites(_ wanted: ConsistencyOverride) -> Int {
-        samples.reduce(Int.max) { least, key in
+    /// The fewest replicas that hold a write which was acknowledged under `wanted`.
+    ///
+    /// - Parameter keys: nil for any.
+    public func replicasOfWrites(_ wanted: ConsistencyOverride, to keys: [[UInt8]]? = nil) -> Int {
+        (keys ?? samples).reduce(Int.max) { least, key in
             let consistency = resolve(wanted, for: key)
             let count = min(tiers.counts.count(of: key), replicas.lowerBound)
             return min(least, consistency.w, consistency.bounded(by: count).w)

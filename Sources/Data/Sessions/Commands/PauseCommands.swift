@@ -27,6 +27,10 @@ struct PauseCommands: CommandHandler {
         default: return answer(.error("ERR PAUSE mode must be WRITE or ALL"))
         }
         guard ms > 0 else { return answer(.ok) }
+        if case let level = desk.host.topology.featureLevel, level < .seventh {
+            let reason = FeatureLevel.seventh.refusal(of: "CLIENT PAUSE", at: level)
+            return answer(.error("ERR", .notDone, reason))
+        }
         let request = PauseRequest(step: .probe, kind: kind, ms: UInt64(ms), client: info.id)
         Self.run(request, on: desk, answering: reserveReply())
     }

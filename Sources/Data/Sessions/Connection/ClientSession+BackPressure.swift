@@ -115,7 +115,9 @@ extension ClientSession {
     private func readerWaitEnded(tookNs: UInt64) {
         output.isAwaitingReader = false
         let (isPaused, isHeld) = (state.isOpen && stream.isReadingPaused, output.heldSinceNs != nil)
-        if isPaused || isHeld, stream.tookNs == tookNs { output.growWindow() }
+        if isPaused || isHeld, stream.tookNs == tookNs, !desk.lacksClientMemory {
+            output.growWindow()
+        }
         if isHeld { writeReadyReplies() }
         if isPaused, state.isOpen { resumeReading() }
     }

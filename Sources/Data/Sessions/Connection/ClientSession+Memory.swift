@@ -20,8 +20,8 @@ extension ClientDesk {
     /// which would not stop a transaction.
     var stageBytesMax: Int {
         max(
-            configuration.clientMemoryBytesMax / 4 * 3, configuration.clientOutputBytesMax
-        )
+            lacksClientMemory ? 0 : configuration.clientMemoryBytesMax / 4 * 3,
+            configuration.clientOutputBytesMax)
     }
 
     func relieveClients() {
@@ -94,8 +94,9 @@ extension ClientSession {
     /// The order in which clients are closed.
     fileprivate enum EvictionRank: Comparable { case unauthenticated, usual, noEvict, reading }
 
-    /// A client that has read nothing for this long does not count as reading.
-    private static let readingNsMax: UInt64 = 1_000_000_000
+    /// A client that has read nothing for this long does not count as reading. The kernel shows
+    /// its progress only in steps of about a megabyte.
+    private static let readingNsMax: UInt64 = 10_000_000_000
 
     fileprivate var evictionRank: EvictionRank {
         guard access.isAuthenticated else { return .unauthenticated }

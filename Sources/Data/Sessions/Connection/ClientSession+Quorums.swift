@@ -18,42 +18,56 @@ extension ClientSession {
             case .plan(let plan): plan.namedQuorums
             case .session, .failure: nil
             }
-        return own != nil || options.quorums.needsChecks ? refusal(ofQuorums: own) : nil
+        guard own != nil || options.quorums.checkedGeneration != desk.rulesGeneration else {
+            return nil
+        }
+        return refusal(of: invocation, naming: own)
     }
 
+    /// Also notes how many replicas a write will have.
     @inline(never)
-    private func refusal(ofQuorums own: Quorums?) -> Reply? {
-        let quorums = consistency.quorums.overridden(by: own ?? Quorums())
-        let hasNumbers = quorums.exceeding(1) != nil
+    private func refusal(of invocation: Invocation, naming own: Quorums?) -> Reply? {
+        var wanted = consistency
+        if let own { wanted.quorums = wanted.quorums.overridden(by: own) }
+        let hasNumbers = wanted.quorums.exceeding(1) != nil
         guard let command = pending.command,
             let id = own == nil ? command : CommandUse.all(in: input.parser).last?.spec.id
         else { return nil }
         let flags = CommandTable.spec(id).flags
         let writes = flags.contains(.write) || !flags.contains(.readonly) && id.runsScript
-        if hasNumbers, writes || flags.contains(.readonly) {
-            var used = quorums
+        guard writes || hasNumbers && flags.contains(.readonly) else { return nil }
+        let keys = declaredKeys(of: invocation)
+        if hasNumbers {
+            var used = wanted.quorums
             if !writes { (used.w, used.pw, used.dw) = (nil, nil, nil) }
             if writes, !id.runsScript { (used.r, used.pr) = (nil, nil) }
-            let keys = CommandUse.all(in: input.parser).last?.keys(in: input.parser) ?? []
-            let names = keys.isEmpty ? [[]] : keys.map { input.parser.argument($0.index) }
-            let counts = names.map { host.locate(ObjectKey($0, in: options.database)).primaryCount }
+            let counts = (keys ?? [[]]).map {
+                host.locate(ObjectKey($0, in: options.database)).primaryCount
+            }
             if let refusal = used.refusal(among: counts.min() ?? 1, of: "key") { return refusal }
         }
         guard writes else { return nil }
-        if !options.quorums.usedW.contains(quorums.w) { options.quorums.usedW.append(quorums.w) }
-        if own == nil { options.quorums.needsChecks = hasNumbers }
+        let count = desk.rules.replicasOfWrites(wanted, to: keys)
+        options.quorums.replicasMin = min(count, options.quorums.replicasMin ?? .max)
+        if own == nil, !hasNumbers, !desk.hasKeyspaces {
+            options.quorums.checkedGeneration = desk.rulesGeneration
+        }
         return nil
+    }
+
+    /// Nil if it declares none.
+    private func declaredKeys(of invocation: Invocation) -> [[UInt8]]? {
+        if case .key(let request) = invocation { return [request.key] }
+        let keys = CommandUse.all(in: input.parser).last?.keys(in: input.parser) ?? []
+        return keys.isEmpty ? nil : keys.map { input.parser.argument($0.index) }
     }
 
     /// How many replicas are known to have every write that this connection has had acknowledged.
     public var replicasOfWrites: Int {
-        let counts = options.quorums.usedW.map { w in
-            var wanted = consistency
-            wanted.quorums.w = w
-            return desk.rules.replicasOfWrites(wanted)
-        }
+        let count =
+            options.quorums.replicasMin ?? desk.rules.replicasOfWrites(consistency, to: [[]])
         let nearby = host.topology.localReplicas(of: PartitionID(rawValue: 0), for: host.number)
-        return min(counts.min() ?? desk.rules.replicasOfWrites(consistency), nearby.count)
+        return min(count, nearby.count)
     }
 }
 

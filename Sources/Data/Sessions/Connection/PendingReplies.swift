@@ -119,7 +119,7 @@ struct PendingReplies {
     private(set) var nextSequence: UInt32
     /// What the commands and their replies take.
     private(set) var bytes = 0
-    /// The part of that in whole replies, which only wait for their turn or for the client.
+    /// The part of that in replies, whole or of a plan's requests.
     private(set) var replyBytes = 0
     /// Which command is being begun.
     var command: CommandID?
@@ -168,7 +168,7 @@ struct PendingReplies {
         guard let index = index(of: sequence) else { return .notFound }
         switch commands[index].progress {
         case .silent: return .notFound
-        case .plan(let progress): bytes -= progress.bytes
+        case .plan(let progress): forgetReplies(of: progress)
         case .waiting, .ready: break
         }
         commands[index].progress = .ready(reply)
@@ -199,6 +199,7 @@ struct PendingReplies {
     ) -> Int {
         let size = progress.noteReply(reply, sequence, sizeMax: sizeMax)
         progress.bytes += size
+        replyBytes += size
         bytes += size
         return size
     }
@@ -219,6 +220,7 @@ struct PendingReplies {
     }
 
     mutating func forgetReplies(of progress: PlanProgress) {
+        replyBytes -= progress.bytes
         bytes -= exchange(&progress.bytes, with: 0)
     }
 

@@ -1,18 +1,18 @@
 internal import MartletCommands
 internal import MartletEngineInterface
-internal import MartletPlacement
 
 /// The numbers that a client has asked for its connection, and those that its requests run under:
 /// see `ConsistencyRules`.
 struct SessionQuorums {
     /// What the connection asks for from now on.
     var wanted = ConsistencyOverride() {
-        didSet { (generation, needsChecks) = (-1, true) }
+        didSet { (generation, checkedGeneration) = (-1, -1) }
     }
-    /// False once a write has shown that commands without quorums of their own need no checks.
-    var needsChecks = true
-    /// The distinct w that the connection's writes have asked for.
-    var usedW: [Quorum?] = []
+    /// The generation of the rules under which a write has shown that commands without quorums of
+    /// their own need no checks.
+    var checkedGeneration = -1
+    /// The fewest replicas that a write of the connection has waited for.
+    var replicasMin: Int?
     /// What that comes to where it depends neither on the command nor on the key.
     private var resolved: Consistency
     /// The rules that this is by.

@@ -735,15 +735,10 @@ final class Shard {
         for number in numbers { deliver(.reply(number, reply, after: .none)) }
     }
 
-    /// If all nodes crash together, a rollback by less than this can go unnoticed.
-    private static let sequencesPeriodNs: UInt64 = 50_000_000
-    private var sequencesDueNs: UInt64 = 0
-
     private func ticked() {
         noteSpace()
         peers.ticked()
-        if index == 0, loop.now.monotonicNs >= sequencesDueNs {
-            sequencesDueNs = loop.now.monotonicNs + Self.sequencesPeriodNs
+        if index == 0, services.rollbacks.isStoreDue(nowNs: loop.now.monotonicNs) {
             services.storeSequences()
         }
         tickDataPlane()

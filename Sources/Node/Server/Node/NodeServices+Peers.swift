@@ -114,9 +114,13 @@ extension NodeServices: PeerServices {
         }
     }
 
+    func hear(sequence: UInt64, from id: UniqueID, life: UInt64, nowNs: UInt64) {
+        rollbacks.hear(sequence, from: id, life: life)
+        if rollbacks.isStoreDue(nowNs: nowNs) { storeSequences() }
+    }
+
     /// Stores how far the other members have come, if that has changed.
     func storeSequences() {
-        guard rollbacks.hasUnstored else { return }
         _ = sequenceWriter.submit { [self] in
             guard let sequences = rollbacks.takeUnstored() else { return }
             do throws(StorageError) {

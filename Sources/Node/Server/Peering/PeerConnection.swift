@@ -361,7 +361,9 @@ final class PeerConnection: StreamHandler {
             if let node { host.hear(messages.header, from: node) }
             if messages.header.durableSequence > heardSequence, let run {
                 heardSequence = messages.header.durableSequence
-                services.rollbacks.hear(heardSequence, from: run.id, life: run.life)
+                services.hear(
+                    sequence: heardSequence, from: run.id, life: run.life,
+                    nowNs: host.loop.now.monotonicNs)
             }
             let channel = output.channel
             // The WAN's delay says nothing about this node. Not every frame has a time.

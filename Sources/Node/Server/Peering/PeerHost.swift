@@ -71,6 +71,8 @@ protocol PeerServices: AnyObject, Sendable {
     func noteLink(to id: UniqueID, life: UInt64, at address: String)
     /// A member remembers a later run of this node than the hello named.
     func noteForgotten(_ life: UInt64, by id: UniqueID, _ now: Now)
+    /// A frame of that run has carried a higher `durableSequence`.
+    func hear(sequence: UInt64, from id: UniqueID, life: UInt64, nowNs: UInt64)
     /// Returns false if a member has seen more of this node than its files have. Nothing may then
     /// be exchanged with it until this node is unverified.
     func accounts(for seen: RunSequences, by id: UniqueID, _ now: Now) -> Bool

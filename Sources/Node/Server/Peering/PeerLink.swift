@@ -489,7 +489,9 @@ final class PeerLink: StreamHandler {
             hear(clockNs: messages.header.clocks.monotonicNs)
             if messages.header.durableSequence > heardSequence {
                 heardSequence = messages.header.durableSequence
-                services.rollbacks.hear(heardSequence, from: nodeID, life: life)
+                services.hear(
+                    sequence: heardSequence, from: nodeID, life: life,
+                    nowNs: host.loop.now.monotonicNs)
             }
             while let message = try messages.next() {
                 if message.answeredID != nil {

@@ -8,10 +8,15 @@ final class RollbackWatch: Sendable {
     /// A node that restarts again before it has stored what it was told is told again.
     private static let peerRunsMax = 4
 
+    /// The first news after a quiet time is stored at once, and then once in this period. So if
+    /// this node crashes too, only a rollback by less than this goes unnoticed.
+    private static let storePeriodNs: UInt64 = 50_000_000
+
     private struct State {
         var ownEnds: RunSequences
         var peers: [UniqueID: RunSequences]
         var isStored = true
+        var storeDueNs: UInt64 = 0
     }
 
     private let state: Mutex<State>
@@ -34,7 +39,14 @@ final class RollbackWatch: Sendable {
 
     func sequences(of id: UniqueID) -> RunSequences { state.withLock { $0.peers[id] ?? .init() } }
 
-    var hasUnstored: Bool { state.withLock { !$0.isStored } }
+    /// Whether to store what was heard. The next period then begins.
+    func isStoreDue(nowNs: UInt64) -> Bool {
+        state.withLock { state in
+            guard !state.isStored, nowNs >= state.storeDueNs else { return false }
+            state.storeDueNs = nowNs + Self.storePeriodNs
+            return true
+        }
+    }
 
     /// Nil if nothing was heard since the last call.
     func takeUnstored() -> [UniqueID: RunSequences]? {
