@@ -90,7 +90,7 @@ import Testing
     @Test func `a keyspace inherits from the one that encloses it`() throws {
         #expect(
             try resolve("c:d:1")
-                == Consistency(r: 1, w: 3, pr: 0, pw: 1, dw: 2, timeoutMs: 1000))
+                == Consistency(r: 1, w: 3, pr: 0, pw: 0, dw: 2, timeoutMs: 1000))
     }
 
     @Test func `a connection goes before the keyspace, and a command before the connection`() throws
