@@ -19,6 +19,8 @@ from . import features
 CLUSTER_PORTS = [(7379, 7380, 7381), (7389, 7390, 7391), (7399, 7400, 7401)]
 # A cluster below this level is migrated to it when its nodes start.
 LOWEST_LEVEL = 5
+# A cluster founded at this level or above has `atomicity=majority` by default.
+MAJORITY_LEVEL = 6
 EXPIRY_MS = 4_102_444_800_000
 VALUES = {
     "empty": b"", "binary": bytes(range(256)), "large": b"martlet " * 2000, "counter": b"12",
@@ -81,7 +83,7 @@ def check(fixture: Path, nodes: Nodes) -> None:
     _use(tokens, node)
     info = node.info()
     if kind == "directory":
-        wait_for("the migration", lambda: node.feature_level() == LOWEST_LEVEL)
+        wait_for("the migration", lambda: node.feature_level() == _served_level(tokens))
         _finalize([node], tokens)
     else:
         expect("level of a new cluster", info["feature_level"], info["feature_level_supported"])
@@ -92,7 +94,8 @@ def _check_cluster(nodes: Nodes, tokens: dict[str, str]) -> None:
     for node in cluster:
         node.launch()
     wait_until_healthy(cluster)
-    wait_for("the migration", lambda: all(n.feature_level() == LOWEST_LEVEL for n in cluster))
+    level = _served_level(tokens)
+    wait_for("the migration", lambda: all(n.feature_level() == level for n in cluster))
     for node in cluster:
         _verify(node)
         _verify_features(tokens, node)
@@ -100,7 +103,7 @@ def _check_cluster(nodes: Nodes, tokens: dict[str, str]) -> None:
     cluster[2].stop()
     expect_text("refusal", cluster[0].martletctl("upgrade", "finalize", status=1), "node 3")
     levels = [member["directory_level"] for member in cluster[0].get("/v1/upgrade")["members"]]
-    expect("directories after a refusal", levels, [LOWEST_LEVEL] * 3)
+    expect("directories after a refusal", levels, [level] * 3)
     cluster[2].start()
     wait_until_healthy(cluster)
     _finalize(cluster, tokens)
@@ -116,7 +119,8 @@ def _finalize(cluster: list[Node], tokens: dict[str, str]) -> None:
     cluster[0].start()
     metrics = cluster[0].fetch("GET", "/metrics")
     expect_text("level after a restart", metrics, f"martlet_feature_level {highest}\n")
-    expect_text("the default atomicity", cluster[0].martletctl("status"), "atomicity=majority")
+    has_advice = "atomicity=majority" in cluster[0].martletctl("status")
+    expect("advice on the default atomicity", has_advice, _level(tokens) < MAJORITY_LEVEL)
     _verify(cluster[0], has_siblings=False)
     _verify_features(tokens, cluster[0])
 
@@ -147,6 +151,10 @@ def _fill(cluster: list[Node]) -> dict[str, str]:
 
 def _level(tokens: dict[str, str]) -> int:
     return int(tokens.get("level", 1))
+
+
+def _served_level(tokens: dict[str, str]) -> int:
+    return max(LOWEST_LEVEL, _level(tokens))
 
 
 def _verify_features(tokens: dict[str, str], node: Node, kind: str = "directory") -> None:
