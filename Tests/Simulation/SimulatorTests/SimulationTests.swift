@@ -63,6 +63,11 @@ import Testing
         #expect(try SimulationResult(Plan(seed: 82_003_773, RunSpec())).findings == [])
     }
 
+    /// In this run a join to a single node is aborted while the joiner drives a transaction.
+    @Test func `a node that is no member does not commit as the only replica`() throws {
+        #expect(try SimulationResult(Plan(seed: 121_001_158, RunSpec())).findings == [])
+    }
+
     /// From the last seed on, to meet the runs of the other test in the middle.
     @Test func `every checker sees its case, and every kind of fault is made`() throws {
         var exercise = Exercise()

@@ -135,7 +135,10 @@ public final class ClientDesk {
         if isDeparting {
             for session in sessions.all { session.blocked?.stop(with: ClientSession.drainRefusal) }
         }
-        isSoleShard = topology.members.count == 1 && node.shardCount == 1
+        // A node whose join was aborted has a topology of one member too, but is not that member.
+        isSoleShard =
+            topology.members.count == 1 && topology.member(host.number) != nil
+            && node.shardCount == 1
         planner = RequestPlanner(topology, configuration)
         rulesGeneration += 1
         updateUsers()
